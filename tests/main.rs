@@ -6,6 +6,7 @@
     reason = "a panic is how a test fails, and helpers belong to tests"
 )]
 
+mod advice;
 mod backups;
 mod cli;
 mod compat;

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use async_nats::ConnectOptions;
 use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
@@ -368,37 +367,17 @@ rate = 0
 lost = "nothing"
 "#;
 
-/// Sends the requests of documented `nats` commands.
-struct NatsCli(async_nats::Client);
+/// Runs documented `nats` commands with the stand-in for that program.
+struct NatsCli<'a>(&'a User);
 
-impl NatsCli {
-    async fn connect(user: &User) -> Self {
-        let context = fs::read(user.path(".config/nats/context/prod.json")).unwrap();
-        let context: Value = serde_json::from_slice(&context).unwrap();
-        let field = |name: &str| context[name].as_str().unwrap().to_owned();
-        let options = ConnectOptions::with_user_and_password(field("user"), field("password"));
-        let urls: Vec<_> = field("url").split(',').map(str::to_owned).collect();
-        Self(options.connect(urls).await.unwrap())
-    }
-
-    /// Returns the response, or nothing if no server responds.
-    async fn run(&self, command: &str) -> Option<Value> {
-        let words = shlex::split(command).unwrap();
-        let mut words: Vec<_> = words.iter().map(String::as_str).collect();
-        let context = words
-            .windows(2)
-            .position(|pair| pair == ["--context", "prod"]);
-        let context = context.unwrap_or_else(|| panic!("no context: {command}"));
-        words.drain(context..context + 2);
-        let (subject, body) = match words[..] {
-            ["nats", "request", subject, body] => (subject.to_owned(), body.to_owned()),
-            ["nats", "stream", "info", stream, "--json"] => {
-                (format!("$JS.API.STREAM.INFO.{stream}"), String::new())
-            }
-            _ => panic!("{command}"),
-        };
-        let response = self.0.request(subject, body.into()).await.ok()?;
-        Some(serde_json::from_slice(&response.payload).unwrap())
+impl NatsCli<'_> {
+    /// Returns the response, or nothing if the command prints none.
+    fn run(&self, command: &str) -> Option<Value> {
+        let directory = root().join("tests/advice/bin");
+        let directory = shlex::try_quote(directory.to_str().unwrap()).unwrap();
+        let called = self.0.run(&format!("{directory}/{command}"));
+        log(&called.stderr);
+        serde_json::from_str(&called.stdout).ok()
     }
 
     /// Repeats commands until the last one has an effect. During an election, servers reject them.
@@ -406,7 +385,7 @@ impl NatsCli {
         let done = until(Duration::from_secs(90), || async {
             let mut last = None;
             for command in commands {
-                last = self.run(command).await;
+                last = self.run(command);
             }
             match last {
                 Some(response) if response["error"].is_null() && is_done(&response) => {
@@ -425,7 +404,7 @@ async fn regions_guide_works() {
     let user = User::new();
     fs::write(user.path("regions.toml"), REGIONS).unwrap();
     user.start_lab("--scenario regions.toml --server-version 2.15.1");
-    let nats = NatsCli::connect(&user).await;
+    let nats = NatsCli(&user);
     let lab = |step: &str| user.follow_command(&format!("lifeboat lab {step} --name production"));
     let failover = read("docs/emergency/failover.md");
     let failback = read("docs/emergency/failback.md");
@@ -464,7 +443,7 @@ async fn regions_guide_works() {
     // Removes the source.
     let _updated = nats.run_until(&[promote], |_| true).await;
     user.follow_command(back_up);
-    let _deleted = nats.run(delete).await;
+    let _deleted = nats.run(delete);
     let _created = nats.run_until(&[mirror], |_| true).await;
     let _mirrored = nats.run_until(&[old], has_all).await;
 
@@ -480,7 +459,7 @@ async fn regions_guide_works() {
         .run_until(&[&back[0], &back[1], old], has_subjects)
         .await;
     lab("publish ORDERS --messages 10");
-    let all = nats.run(old).await.unwrap()["state"]["messages"].clone();
+    let all = nats.run(old).unwrap()["state"]["messages"].clone();
     assert!(all.as_u64() >= Some(expected + 10), "{all}");
 }
 

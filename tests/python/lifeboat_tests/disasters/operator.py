@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import json
-import shlex
 import shutil
 import time
 
+from lifeboat_tests.advice.shell import expect_accepted, pasted
 from lifeboat_tests.disasters.draw import Fate
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.systems.jwts import Json
@@ -151,13 +150,4 @@ class Operator:
         assert result.code in (0, INCOMPLETE), result
 
     async def request(self, step: Json) -> None:
-        """Stands in for `nats request`."""
-        _, _, subject, body, _, context, *_ = shlex.split(step["command"])
-        login = await self.site.login(context)
-        try:
-            response = await login.request(subject, json.loads(body or "{}"))
-        finally:
-            await login.client.close()
-        self.log(f"{subject} {body}: {response}")
-        # An earlier attempt can have succeeded without a response.
-        assert "error" not in response or "not a member" in str(response), response
+        expect_accepted(await self.run(pasted(step["command"])))

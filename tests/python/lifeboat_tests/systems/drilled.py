@@ -9,9 +9,7 @@ JSON says, and nothing else. The checkers of the drill judge every acknowledged 
 from __future__ import annotations
 
 import asyncio
-import json
 import os
-import random
 import shlex
 import shutil
 import subprocess
@@ -21,13 +19,13 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-import nats
 from nats.errors import Error
 
+from lifeboat_tests.advice.shell import expect_accepted, pasted
 from lifeboat_tests.paths import find_lifeboat
 from lifeboat_tests.systems.fixtures import repair_steps
 from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Result
 
 
@@ -145,27 +143,8 @@ class Lab:
         self.is_stopped = True
 
     async def request(self, command: str) -> None:
-        """Stands in for `nats request`."""
-        _, _, subject, body, _, context, *_ = shlex.split(command)
-        home = Path(self.environment["XDG_CONFIG_HOME"])
-        login = json.loads((home / f"nats/context/{context}.json").read_text())
-
-        async def ignore(_error: Exception) -> None:
-            pass
-
         async def probe() -> None:
-            async with await nats.connect(
-                random.choice(login["url"].split(",")),
-                user=login["user"],
-                password=login["password"],
-                allow_reconnect=False,
-                error_cb=ignore,
-            ) as client:
-                plain = Plain(context, client)
-                response = await plain.request(subject, json.loads(body))
-            # An earlier attempt can have succeeded without a response.
-            is_done = "not a member" in str(response)
-            assert "error" not in response or is_done, response
+            expect_accepted(self.shell(pasted(command)))
 
         await until(probe)
 
