@@ -5,6 +5,7 @@ use std::env;
 use super::Failure;
 use super::output::report_notes;
 use crate::cli::{Connect, SystemLogin};
+use crate::environment::DrillServers;
 use crate::exit::Exit;
 use lifeboat_engine::jetstream::{
     ConnectSettings, Connection, KeyFile, Login, read_context, read_key_file, read_secret,
@@ -48,6 +49,7 @@ pub(super) fn system_settings(
         None => settings(connect)?,
     };
     settings.timeout = connect.timeout.or(settings.timeout);
+    check_within_drill(&settings)?;
     with_system_login(settings, system)
 }
 
@@ -104,7 +106,23 @@ pub(super) fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
         settings.inbox_prefix.clone_from(&connect.inbox_prefix);
     }
     settings.timeout = connect.timeout.or(settings.timeout);
+    check_within_drill(&settings)?;
     Ok(settings)
+}
+
+/// A command that a drill has started must not reach other servers, which may be production.
+fn check_within_drill(settings: &ConnectSettings) -> Result<(), Failure> {
+    let Some(drill) = DrillServers::from_env() else {
+        return Ok(());
+    };
+    if settings.servers.iter().all(|url| drill.contains(url)) {
+        return Ok(());
+    }
+    let text = format!(
+        "{} does not lead to the drill's servers; use the drill's $NATS_URL, or `contexts` in the scenario",
+        settings.redacted_servers()
+    );
+    Err(Failure::new(Exit::Refused, text))
 }
 
 /// Returns the settings of the context that the options name, or of the selected one.

@@ -42,7 +42,7 @@ pub(crate) use backups::restore_options;
 pub use clusters::find_server;
 pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, Servers, upstream_in_first_cluster};
 pub(crate) use commands::RunningCommand;
-pub use commands::{CliContext, write_contexts};
+pub use commands::{CliContext, DrillServers, write_contexts};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 

@@ -41,6 +41,13 @@ impl Guests {
         self.app.urls().concat()
     }
 
+    /// Returns all URLs that exist so far.
+    pub(super) fn urls(&self) -> Vec<String> {
+        let mut urls = self.app.urls();
+        urls.extend(self.addresses.lock().values().flat_map(TappedProxies::urls));
+        urls
+    }
+
     /// Returns a URL for each node. A node that is new gets its address now.
     pub(crate) async fn node_urls(&self, cluster: &Cluster) -> Result<Vec<String>> {
         let mut urls = Vec::new();

@@ -40,6 +40,16 @@ impl Apps {
         self.named().into_iter().chain(connected).collect()
     }
 
+    /// The addresses of all applications and guests.
+    pub(crate) fn urls(&self) -> Vec<String> {
+        let mut urls = self
+            .guests()
+            .map(|guests| guests.urls())
+            .unwrap_or_default();
+        urls.extend(self.named().iter().flat_map(|app| app.urls()));
+        urls
+    }
+
     fn guests(&self) -> Option<Arc<Guests>> {
         self.guests.lock().clone()
     }

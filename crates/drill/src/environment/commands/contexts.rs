@@ -75,9 +75,12 @@ fn write_context(home: &Path, name: &str, fields: &Value) -> io::Result<()> {
     write_private(&path, &format!("{fields:#}\n"))
 }
 
+/// Replaces a file atomically. The CLI takes its default address in place of a context that is half written.
 fn write_private(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600);
-    options.open(path)?.write_all(text.as_bytes())
+    let unfinished = path.with_extension("new");
+    options.open(&unfinished)?.write_all(text.as_bytes())?;
+    fs::rename(unfinished, path)
 }

@@ -5,11 +5,13 @@ mod output;
 mod process;
 mod stores;
 mod variables;
+mod wrappers;
 
 use std::path::PathBuf;
 
 pub use contexts::{CliContext, write_contexts};
 pub(crate) use process::RunningCommand;
+pub use wrappers::DrillServers;
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};

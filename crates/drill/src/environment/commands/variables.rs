@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs::{self, DirBuilder, Permissions};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::Path;
 use std::{env, io};
 
 use lifeboat_harness::observed::PrivateDirectory;
 use lifeboat_harness::{Cluster, Credentials};
 
 use super::contexts::{creds_path, select_context, write_login};
+use super::wrappers::{DrillServers, PROGRAM, SERVERS, Wrappers};
 use crate::environment::context::DrillContext;
-use crate::model::quote_path;
 
 /// Inherited variables with these prefixes could lead to other servers, or to another lab.
 const REMOVED: [&str; 6] = [
@@ -24,21 +24,6 @@ const REMOVED: [&str; 6] = [
     "LIFEBOAT_RECOVERY_",
 ];
 pub(super) const STORE_DIR: &str = "LIFEBOAT_STORE_DIR";
-const PROGRAM: &str = "lifeboat";
-
-/// For both CLIs, variables override the address and login of a context, even of one that `--context` names. This wrapper
-/// removes the variables of the drill, so that a context selects its own cluster and account.
-const WRAPPER: &str = r#"#!/bin/sh
-case " $* " in
-*" --no-context "*) ;;
-*)
-    if [ "${XDG_CONFIG_HOME-}/bin" = "${0%/*}" ] && [ "${NATS_URL-}" = "${LIFEBOAT_URL-}" ]; then
-        unset NATS_URL NATS_USER NATS_PASSWORD
-        [ "${NATS_CREDS-}" != "${LIFEBOAT_USER_CREDS-}" ] || unset NATS_CREDS
-    fi
-    ;;
-esac
-"#;
 
 /// The environment of a command, and the files that it refers to.
 pub(super) struct Surroundings {
@@ -62,13 +47,21 @@ impl DrillContext<'_> {
         let mut variables: BTreeMap<_, _> =
             env::vars_os().filter(|(name, _)| is_kept(name)).collect();
         let mut set = |name: &str, value: OsString| variables.insert(name.into(), value);
-        set("PATH", write_wrappers(&home.path().join("bin"))?);
         set("XDG_CONFIG_HOME", home.path().into());
         set("LIFEBOAT_WORK", work.into());
         let (cluster, login) = (self.cluster(), self.cluster().credentials());
         // Not all client libraries accept a list.
         let first = urls.get(..1).unwrap_or_default();
-        set("NATS_URL", with_login(first, login));
+        let url = with_login(first, login);
+        let servers = self.drill_servers();
+        let wrappers = Wrappers {
+            home: home.path(),
+            url: &url.to_string_lossy(),
+            servers: &servers,
+        };
+        set("PATH", wrappers.write()?);
+        set(SERVERS, servers.to_string().into());
+        set("NATS_URL", url);
         if login.creds.is_some() {
             set("NATS_CREDS", creds_path(home.path(), login).into());
             set("LIFEBOAT_USER_CREDS", creds_path(home.path(), login).into());
@@ -99,6 +92,12 @@ impl DrillContext<'_> {
             variables,
             _home: home,
         })
+    }
+
+    fn drill_servers(&self) -> DrillServers {
+        let mut urls = self.apps.urls();
+        urls.extend(self.clusters.all().flat_map(Cluster::client_urls));
+        DrillServers::new(&urls)
     }
 
     /// Returns the servers and the pods of the nodes `n1` and so on, and the pods of the nodes that steps have named.
@@ -159,28 +158,4 @@ fn with_login(urls: &[String], login: &Credentials) -> OsString {
     let start = format!("://{}:{}@", login.user, login.password);
     let urls: Vec<_> = (urls.iter().map(|url| url.replacen("://", &start, 1))).collect();
     urls.join(",").into()
-}
-
-/// Writes a [`WRAPPER`] for each CLI that exists, and returns the search path that finds them first.
-fn write_wrappers(directory: &Path) -> io::Result<OsString> {
-    fs::create_dir(directory)?;
-    let path = env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
-    let find = |name: &str| -> Option<PathBuf> {
-        let mut files = env::split_paths(&path).map(|directory| directory.join(name));
-        files.find(|file| file.is_absolute() && file.is_file())
-    };
-    // In the tests of another project, this program is not the CLI.
-    let own = env::current_exe().ok().filter(|own| own.ends_with(PROGRAM));
-    let own = own.or_else(|| find(PROGRAM));
-    for (name, program) in [("nats", find("nats")), (PROGRAM, own)] {
-        let Some(program) = program else { continue };
-        let file = directory.join(name);
-        fs::write(
-            &file,
-            format!("{WRAPPER}exec {} \"$@\"\n", quote_path(&program)),
-        )?;
-        fs::set_permissions(&file, Permissions::from_mode(0o700))?;
-    }
-    let directories = std::iter::once(directory.to_owned()).chain(env::split_paths(&path));
-    env::join_paths(directories).map_err(io::Error::other)
 }
