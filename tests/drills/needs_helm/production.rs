@@ -110,6 +110,28 @@ fn override_says_what_is_not_tested(#[case] values: &str, #[case] untested: &str
     assert!(!render(&lifeboat, "nats").contains("gone"));
 }
 
+#[rstest]
+#[case("podTemplate: {merge: {spec: {imagePullSecrets: [{name: registry}]}}}")]
+#[case(
+    "extraResources: [{apiVersion: v1, kind: ServiceAccount, metadata: {name: a}, imagePullSecrets: [{name: registry}]}]"
+)]
+fn missing_pull_secret_is_named(#[case] values: &str) {
+    let lifeboat = with_chart_at("nats", values);
+    let report = call(&lifeboat, INIT).expect_code(0).stderr;
+    assert!(report.contains("the pull Secret registry"), "{report}");
+    let manifest = render(&lifeboat, "nats");
+    assert!(
+        manifest.contains("imagePullSecrets") && manifest.contains(".dockerconfigjson"),
+        "{manifest}"
+    );
+
+    write(&lifeboat, "drills/values-drill.yaml", "{}");
+    let error = call(&lifeboat, "drill check drills/lost-pod.toml")
+        .expect_code(15)
+        .stderr;
+    assert!(error.contains("the Secret registry"), "{error}");
+}
+
 #[test]
 fn overrides_hide_no_mistake_that_production_would_fail_on() {
     let lifeboat = with_chart_at("nats", "config: {merge: {$include: mistyped.conf}}");

@@ -168,6 +168,7 @@ impl Check<'_> {
                 self.refuse_if_set("/spec/externalIPs".into(), "externalIPs", TAKES_TRAFFIC);
             }
             "PersistentVolumeClaim" => self.claim(""),
+            "ServiceAccount" => self.pull_secrets(""),
             _ => {
                 for claim in self.elements("/spec", "volumeClaimTemplates") {
                     self.claim(&claim);
@@ -232,6 +233,7 @@ impl Check<'_> {
             );
         }
         self.needs("ServiceAccount", at(self.object, pod), "serviceAccountName");
+        self.pull_secrets(pod);
         for volume in self.elements(pod, "volumes") {
             self.volume(&volume);
         }
@@ -239,6 +241,12 @@ impl Check<'_> {
             for container in self.elements(pod, list) {
                 self.container(&container);
             }
+        }
+    }
+
+    fn pull_secrets(&mut self, owner: &str) {
+        for secret in items(&at(self.object, owner)["imagePullSecrets"]) {
+            self.needs("Secret", secret, "name");
         }
     }
 

@@ -43,7 +43,7 @@ impl Official<'_> {
     ) -> Option<Override> {
         let template = Template::of(object);
         if let Part::Reference(reference) = part
-            && template.file != "extra-resources.yaml"
+            && (template.file != "extra-resources.yaml" || self.is_pull_secret(reference))
         {
             return self.override_reference(reference);
         } else if template.scope != self.scope {

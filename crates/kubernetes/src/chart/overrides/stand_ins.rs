@@ -56,7 +56,17 @@ impl Official<'_> {
             }
         }
         let mut object = json!({ "apiVersion": "v1", "kind": kind, "metadata": { "name": name, "labels": { LABEL: "true" } } });
+        let mut untested = format!("the real {kind} {name}, for which the drill has a stand-in");
         match *kind {
+            // The pods keep the reference, so that later values can supply the real Secret.
+            "Secret" if self.is_pull_secret(reference) => {
+                object["type"] = "kubernetes.io/dockerconfigjson".into();
+                object["stringData"] = self.needed_data("secret", name).into();
+                object["stringData"][".dockerconfigjson"] = r#"{"auths":{}}"#.into();
+                untested = format!(
+                    "the pull Secret {name}, whose stand-in has no login; for private images, add the real Secret to extraResources"
+                );
+            }
             "Secret" => object["stringData"] = self.needed_data("secret", name).into(),
             "ConfigMap" => object["data"] = self.needed_data("configMap", name).into(),
             "PersistentVolumeClaim" => {
@@ -65,11 +75,13 @@ impl Official<'_> {
             }
             _ => {}
         }
-        self.append(
-            EXTRA_RESOURCES,
-            &[object],
-            &format!("the real {kind} {name}, for which the drill has a stand-in"),
-        )
+        self.append(EXTRA_RESOURCES, &[object], &untested)
+    }
+
+    pub(super) fn is_pull_secret(&self, reference: &Reference) -> bool {
+        let parts = self.inspection.objects.0.iter().flat_map(descendants);
+        let mut secrets = parts.flat_map(|(_, part)| items(&part["imagePullSecrets"]));
+        reference.kind == "Secret" && secrets.any(|secret| secret["name"] == reference.name)
     }
 
     /// Returns the keys that pods read. `field` is `secret` or `configMap`.
