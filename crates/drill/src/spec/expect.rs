@@ -1,6 +1,7 @@
 //! `[expect]`: the expected outcome of a drill.
 
 mod loss_bound;
+mod series;
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use super::values::Time;
 use crate::history::{AccountFact, LossScope};
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 use loss_bound::LossBound;
+use series::PerSeries;
 
 const MIN_ACKNOWLEDGED: u64 = 100;
 const MAX_MIN_ACKNOWLEDGED: u64 = 10_000_000;
@@ -43,7 +45,7 @@ pub(crate) struct ExpectTable {
     min_acknowledged: Option<At<u64>>,
     /// Known failures of server versions
     #[serde(default)]
-    known: Vec<KnownFailure>,
+    known: Vec<KnownFailureTable>,
 }
 
 /// The acknowledged messages that consumers may deliver again.
@@ -78,33 +80,64 @@ enum UncheckedWord {
 /// A result other than `pass` that is known for some server versions.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(rename = "KnownFailureTable")]
-pub struct KnownFailure {
-    /// Server versions, such as `>=2.15, <2.16`
-    #[schemars(with = "String", title = "version requirement")]
-    pub server: VersionReq,
+struct KnownFailureTable {
+    /// Server versions, such as `>=2.15, <2.16`, or a list with a range for each release series
+    server: PerSeries<VersionReq>,
     /// The known result
-    pub(crate) result: TestResult,
+    result: TestResult,
     /// The reason, such as an upstream issue
     #[schemars(title = "text")]
-    pub because: At<String>,
+    because: At<String>,
     /// Whether it happens only in some runs
     #[serde(default)]
-    pub(crate) sometimes: bool,
+    sometimes: bool,
     /// The findings that the failure causes; others are unexpected [default: any]
     #[serde(default)]
-    pub(crate) findings: Vec<FindingKind>,
+    findings: Vec<FindingKind>,
     /// Most lost messages, such as `500`, or `"10%"` of the acknowledged ones [default: any]
-    pub max_lost: Option<At<LossBound>>,
+    max_lost: Option<At<LossBound>>,
     /// The steps that may fail, such as `wait_replicas` [default: any]
     #[serde(default)]
-    pub(crate) steps: Vec<At<String>>,
-    /// Newest version on which it was measured; newer ones may also pass
-    #[schemars(with = "Option<String>", title = "version")]
-    pub last_measured: Option<Version>,
+    steps: Vec<At<String>>,
+    /// Newest version on which it was measured, or a list with one for each release series; newer ones may also pass
+    last_measured: Option<PerSeries<Version>>,
 }
 
-impl KnownFailure {
+/// A known failure on one range of server versions.
+#[derive(Debug, Clone)]
+pub struct KnownFailure {
+    pub server: VersionReq,
+    pub(crate) result: TestResult,
+    pub because: At<String>,
+    pub(crate) sometimes: bool,
+    pub(crate) findings: Vec<FindingKind>,
+    pub max_lost: Option<At<LossBound>>,
+    pub(crate) steps: Vec<At<String>>,
+    /// The newest measured version of any series.
+    pub last_measured: Option<Version>,
+    measured: Option<PerSeries<Version>>,
+}
+
+impl KnownFailureTable {
+    fn for_each_range(&self) -> impl Iterator<Item = KnownFailure> {
+        let newest = self
+            .last_measured
+            .iter()
+            .flat_map(|versions| &versions.0)
+            .max();
+        self.server.0.iter().map(move |range| KnownFailure {
+            server: range.clone(),
+            result: self.result,
+            because: self.because.clone(),
+            sometimes: self.sometimes,
+            findings: self.findings.clone(),
+            max_lost: self.max_lost.clone(),
+            steps: self.steps.clone(),
+            last_measured: newest.cloned(),
+            measured: self.last_measured.clone(),
+        })
+    }
+
     fn check(&self) -> Result<()> {
         if self.because.trim().is_empty() {
             return Err(self.because.error("the reason is empty"));
@@ -173,7 +206,7 @@ impl ExpectTable {
             Some(count) => count.in_range(1..=MAX_MIN_ACKNOWLEDGED, "messages")?,
             None => MIN_ACKNOWLEDGED,
         };
-        self.known.iter().try_for_each(KnownFailure::check)?;
+        self.known.iter().try_for_each(KnownFailureTable::check)?;
         Ok(Expectations {
             lost,
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
@@ -186,7 +219,11 @@ impl ExpectTable {
                 Some(Unchecked::Streams(names)) => Some(names.clone()),
             },
             min_acknowledged,
-            known: self.known.clone(),
+            known: self
+                .known
+                .iter()
+                .flat_map(KnownFailureTable::for_each_range)
+                .collect(),
         })
     }
 }
@@ -219,9 +256,10 @@ impl Expectations {
             sometimes: known.sometimes,
             findings: known.findings.clone(),
         };
-        match &known.last_measured {
-            Some(last) if release(server) > release(last) => expected.last_measured_on(last),
-            Some(_) | None => expected,
+        let measured = known.measured.as_ref();
+        match measured.and_then(|versions| versions.superseded_by(server)) {
+            Some(last) => expected.last_measured_on(last),
+            None => expected,
         }
     }
 

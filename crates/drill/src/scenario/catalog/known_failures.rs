@@ -144,11 +144,69 @@ because = "a defect"
     #[test]
     fn a_drill_may_pass_only_after_the_last_measured_version() {
         let scenario = load("last_measured = \"2.15.1\"").unwrap().scenario;
-        for (server, may_pass) in [("2.14.6", false), ("2.15.1", false), ("2.16.0-RC.1", true)] {
+        for (server, may_pass) in [
+            ("2.14.6", false),
+            ("2.14.11", true),
+            ("2.15.1", false),
+            ("2.16.0-RC.1", true),
+        ] {
             let expected = scenario.expect.result_for(&server.parse().unwrap());
             assert_eq!(expected.is_met_by(TestResult::Pass, &[]), may_pass);
             assert_eq!(expected.is_unmeasured(), may_pass);
             assert!(expected.is_met_by(TestResult::Fail, &[Damaged]));
+        }
+    }
+
+    #[test]
+    fn each_series_has_its_own_last_measured_version() {
+        let scenario = load(r#"last_measured = ["2.12.3", "2.14.10", "2.15.1"]"#)
+            .unwrap()
+            .scenario;
+        let is_unmeasured = |server: &str| {
+            scenario
+                .expect
+                .result_for(&server.parse().unwrap())
+                .is_unmeasured()
+        };
+        assert_eq!(
+            ["2.11.11", "2.12.3", "2.14.10", "2.15.1"].map(is_unmeasured),
+            [false; 4]
+        );
+        assert_eq!(
+            ["2.11.12", "2.12.4", "2.14.11-RC.1", "2.15.2"].map(is_unmeasured),
+            [true; 4]
+        );
+    }
+
+    #[test]
+    fn built_in_drills_expect_what_newer_patches_do() {
+        let catalog = Catalog::built_in().unwrap();
+        let excuses = |drill: &str, server: &str, kinds: &[FindingKind]| {
+            let scenario = catalog.find(drill).unwrap().scenario;
+            scenario
+                .expect
+                .result_for(&server.parse().unwrap())
+                .is_met_by(TestResult::Fail, kinds)
+        };
+        let damaged = "r1-compressed-flipped-bit-index-removed";
+        let not_started = [StepFailed, FindingKind::ReplicaCount, LostSuffix];
+        for (server, is_newer) in [
+            ("2.14.6", false),
+            ("2.14.10", true),
+            ("2.15.1", false),
+            ("2.15.3", true),
+        ] {
+            assert_eq!(excuses(damaged, server, &not_started), is_newer, "{server}");
+            assert!(
+                excuses("r3-restored-then-scaled", server, &[StepFailed]),
+                "{server}"
+            );
+            let skips = excuses(
+                "one-of-two-filters-purged",
+                server,
+                &[FindingKind::Undelivered],
+            );
+            assert_eq!(skips, server == "2.14.6", "{server}");
         }
     }
 
@@ -171,6 +229,8 @@ because = "a defect"
                 "did you mean `wait_replicas`?",
             ),
             ("last_measured = \"2.15\"", "version"),
+            ("last_measured = [\"2.14.6\", \"2.15\"]", "version"),
+            ("last_measured = []", "the list is empty"),
         ] {
             let error = load(keys).unwrap_err();
             assert!(error.starts_with("a.toml:12:"), "{error}");
