@@ -50,7 +50,7 @@ spec:
               set -f
               part=$((JOB_COMPLETION_INDEX + 1))
               exec lifeboat drill matrix $DRILLS --server-version "$VERSIONS" --partition "$part/$PARTITIONS" \
-                --out "/results/part-$part" --jobs 2 --offline --no-progress
+                --out "/results/part-$part" --jobs 2 --offline --no-progress --allow-skipped '*'
           resources:
             requests: { cpu: "1", memory: 2Gi }
           volumeMounts:

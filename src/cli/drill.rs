@@ -15,7 +15,7 @@ pub(crate) enum Drill {
     ///
     /// Each drill starts real servers, breaks and recovers them, and reads every replica from its disk. The result is
     /// pass, fail or inconclusive. A missing server binary is downloaded. Drills that were selected by group, guarantee
-    /// or pattern are skipped if this machine can't run them.
+    /// or pattern are skipped if this machine can't run them. The exit code is then 11, unless --allow-skipped names them.
     #[command(after_help = EXIT_CODES)]
     Run(DrillRun),
     /// Write the first drills for your own streams
@@ -178,6 +178,9 @@ pub(crate) struct DrillRun {
     /// Count known failures as failures, in the exit code and in all reports
     #[arg(long)]
     pub fail_on_known: bool,
+    /// Accept that drills with matching names are skipped, such as '*'; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = super::shared::pattern)]
+    pub allow_skipped: Vec<glob::Pattern>,
     /// Directory for the artifacts
     #[arg(long, value_name = "DIR", default_value = "lifeboat-runs")]
     pub artifacts: PathBuf,

@@ -16,8 +16,8 @@ Exit codes:
     1  unexpected error
     2  invalid arguments
    10  at least one defect was found
-   11  with --time-limit: no defect was found, but work is unfinished, a
-       failure was too rare to reduce it, or no drill had a result
+   11  no defect was found, but work is unfinished; with --time-limit also
+       if a failure was too rare to reduce it, or no drill had a result
    14  nats-server binary not found
   130  interrupted";
 

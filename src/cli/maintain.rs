@@ -46,6 +46,9 @@ pub(crate) struct NegativeControl {
     /// Number of drills to run in parallel [default: depends on idle CPU time and free memory]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
+    /// Accept that drills with matching names are skipped, such as '*'; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = super::shared::pattern)]
+    pub allow_skipped: Vec<glob::Pattern>,
     /// Directory for the artifacts
     #[arg(long, value_name = "DIR", default_value = "lifeboat-runs")]
     pub artifacts: PathBuf,

@@ -17,7 +17,8 @@ Exit codes:
     1  unexpected error
     2  invalid arguments: a partition is repeated, or from another matrix
    10  a drill had an unexpected result
-   11  a partition is missing or unfinished, or a drill was inconclusive
+   11  a partition is missing or unfinished, or a drill was skipped or
+       inconclusive
    13  a partition is damaged
    16  unsupported format, such as that of a newer release";
 

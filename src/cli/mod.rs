@@ -57,7 +57,7 @@ Exit codes:
     2  invalid arguments, or an invalid scenario file
    10  a drill had an unexpected result, a restored stream differs from
        the backup, or an audit or a triage found problems
-   11  inconclusive: a check could not run, or no drill ran
+   11  inconclusive: a check or a drill could not run
    12  a backup is incomplete, only some streams were restored, or a
        mirror or source can skip or repeat messages after a restore
    13  a backup is damaged, or was interrupted while it was written

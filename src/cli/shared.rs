@@ -137,6 +137,9 @@ pub(crate) struct TableArgs {
     /// Count known failures as failures, in the exit code and in all reports
     #[arg(long)]
     pub fail_on_known: bool,
+    /// Accept that drills with matching names are skipped, such as '*'; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub allow_skipped: Vec<glob::Pattern>,
     /// Print the table as JSON
     #[arg(long)]
     pub json: bool,

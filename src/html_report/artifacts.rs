@@ -11,7 +11,7 @@ use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
-use crate::matrix::{Results, Table};
+use crate::matrix::{Results, SkipList, SkippedDrill, Table, read_skipped};
 use crate::restore_test::{self, RestoreTest};
 use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::files;
@@ -26,7 +26,10 @@ pub(super) enum Artifacts {
     Drill(Box<RunArtifacts>),
     RestoreTest(Box<RestoreTest>),
     Exploration(Box<Exploration>),
-    Matrix(Table),
+    Matrix {
+        table: Table,
+        skipped: Vec<SkippedDrill>,
+    },
 }
 
 /// The artifacts of a drill run.
@@ -47,7 +50,7 @@ pub(super) struct RunArtifacts {
 impl Artifacts {
     pub(super) fn read(path: &Path) -> Result<Self, HtmlReportError> {
         if !path.is_dir() {
-            return Ok(Self::Matrix(read_json(path, "matrix", (&MATRIX, NEWEST))?));
+            return Self::read_matrix(path);
         }
         let has = |name: &str| stored_name(path, name).is_some();
         if has(HISTORY) || has("result.json") {
@@ -67,18 +70,27 @@ impl Artifacts {
             return Ok(Self::Exploration(Box::new(found)));
         }
         if has("matrix.json") {
-            let table = read_json(&path.join("matrix.json"), "matrix", (&MATRIX, NEWEST))?;
-            return Ok(Self::Matrix(table));
+            return Self::read_matrix(&path.join("matrix.json"));
         }
         // An interrupted matrix has results, but no matrix.json yet.
         if has("results.jsonl") {
             let results = Results::merge(&[path.to_owned()])?;
-            return Ok(Self::Matrix(Table::from_runs(results.runs())));
+            let skipped = read_skipped(path).map_err(HtmlReportError::io(path))?;
+            return Ok(Self::Matrix {
+                table: Table::from_runs(results.runs()),
+                skipped: results.lacking(skipped),
+            });
         }
         Err(HtmlReportError::NoArtifacts {
             path: path.to_owned(),
             hint: latest_run_hint(path),
         })
+    }
+
+    fn read_matrix(file: &Path) -> Result<Self, HtmlReportError> {
+        let table = read_json(file, "matrix", (&MATRIX, NEWEST))?;
+        let SkipList { skipped } = read_json(file, "matrix", (&MATRIX, NEWEST))?;
+        Ok(Self::Matrix { table, skipped })
     }
 }
 

@@ -9,32 +9,39 @@ use maud::{Markup, html};
 use super::document::{Document, fact};
 use super::format::{date, drill_id, optional_seconds, percent, pluralize};
 use super::{matrix_cell, matrix_changes};
-use crate::matrix::{Cell, Range, Row, Table};
+use crate::matrix::{Cell, Range, Row, SkippedDrill, Table};
 use crate::model::TestResult;
-use crate::report::matrix_counts;
+use crate::report::{matrix_counts, skipped_count, skipped_lines};
 
 /// Filters the drills.
 const SCRIPT: &str = include_str!("matrix.js");
 
 /// Renders the report.
-pub(super) fn render(table: &Table, path: &Path) -> Markup {
+pub(super) fn render(table: &Table, skipped: &[SkippedDrill], path: &Path) -> Markup {
     let versions: Vec<_> = table
         .servers
         .iter()
         .map(|server| server.version.as_str())
         .collect();
     let title = format!("Lifeboat matrix: nats-server {}", versions.join(", "));
+    let counts = matrix_counts(table) + &skipped_count(skipped);
     let body = html! {
         @if versions.len() == 2 { (matrix_changes::section(table)) }
         (versions_section(table))
         (unexpected_results(table))
+        @if !skipped.is_empty() {
+            section id="skipped" {
+                h2 { "Skipped drills" }
+                ul { @for line in skipped_lines(skipped) { li { (line) } } }
+            }
+        }
         @if versions.len() > 2 { (matrix_changes::section(table)) }
         (drills(table))
     };
     Document {
         title: &title,
-        summary: &matrix_counts(table),
-        head: head(table),
+        summary: &counts,
+        head: head(table, &counts),
         body,
         script: Some(SCRIPT),
         source: path,
@@ -42,14 +49,14 @@ pub(super) fn render(table: &Table, path: &Path) -> Markup {
     .render()
 }
 
-fn head(table: &Table) -> Markup {
+fn head(table: &Table, counts: &str) -> Markup {
     let runs = table.cells().flat_map(|(_, _, cell)| &cell.history);
     let times: BTreeSet<&str> = runs.map(|run| run.at.as_str()).collect();
     let (first, last) = (times.first(), times.last());
     html! {
         p .kind { "Lifeboat matrix" }
         h1 { (pluralize(table.rows.len(), "drill")) " on " (pluralize(table.servers.len(), "nats-server version")) }
-        p .about { (matrix_counts(table)) "." }
+        p .about { (counts) "." }
         dl .facts {
             @if let Some(first) = first { (fact("First run", &html! { (date(first)) })) }
             @if let Some(last) = last { (fact("Last run", &html! { (date(last)) })) }
@@ -273,7 +280,7 @@ mod tests {
 
     #[test]
     fn renders_an_empty_matrix() {
-        let html = render(&Table::default(), Path::new("matrix.json")).into_string();
+        let html = render(&Table::default(), &[], Path::new("matrix.json")).into_string();
         assert!(
             html.contains("0 drills on 0 nats-server versions"),
             "{html}"

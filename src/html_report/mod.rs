@@ -55,7 +55,7 @@ impl HtmlReport {
             Artifacts::Drill(run) => drill::render(&run),
             Artifacts::RestoreTest(restore_test) => restore_test::render(&restore_test, path),
             Artifacts::Exploration(found) => exploration::render(&found, path),
-            Artifacts::Matrix(table) => matrix::render(&table, path),
+            Artifacts::Matrix { table, skipped } => matrix::render(&table, &skipped, path),
         };
         let default_path = if path.is_dir() {
             path.join("report.html")

@@ -15,6 +15,7 @@ mod results;
 mod run_details;
 #[cfg(test)]
 mod sample;
+mod skipped;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -29,4 +30,5 @@ pub use plan::{Partition, PlannedRun, plan};
 pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};
 pub(crate) use run_details::RunDetails;
+pub(crate) use skipped::{PARTITION, SkipCause, SkipList, SkippedDrill, UNFINISHED, read_skipped};
 pub use table::{Row, Server, Table};

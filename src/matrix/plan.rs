@@ -75,7 +75,7 @@ impl FromStr for Partition {
 }
 
 impl Partition {
-    fn contains(self, index: usize) -> bool {
+    pub(crate) fn contains(self, index: usize) -> bool {
         index % self.count == self.number - 1
     }
 }

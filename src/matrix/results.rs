@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::digests::CurrentDigests;
 use super::run_details::Details;
+use super::skipped::SkippedDrill;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::RUN_RECORD;
 use crate::scenario::{Catalog, Source};
@@ -190,6 +191,14 @@ impl Results {
         self.lines
             .iter()
             .map(|line| (line.about.as_str(), &line.run))
+    }
+
+    /// Returns the drills that lack runs in these results, each once.
+    pub(crate) fn lacking(&self, mut drills: Vec<SkippedDrill>) -> Vec<SkippedDrill> {
+        drills.retain(|drill| drill.lacks_runs(self.lines.iter().map(|line| &line.run)));
+        drills.sort();
+        drills.dedup();
+        drills
     }
 
     /// Returns the start time of each run with its details for a track record.

@@ -7,7 +7,7 @@ use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
 use crate::checker::{AppMetrics, Coverage, Details, Finding, RecoveryMetrics, RunRecord};
-use crate::matrix::{Comparison, RetestedFailure, Table};
+use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use crate::scenario;
@@ -26,16 +26,20 @@ pub(crate) struct MatrixOutput<'a> {
     /// Known failures on versions that are newer than the last measured one.
     #[serde(default)]
     retested: Vec<RetestedFailure>,
+    /// Selected drills that did not run.
+    #[serde(default)]
+    skipped: Vec<SkippedDrill>,
     #[serde(flatten)]
     table: &'a Table,
 }
 
 impl<'a> MatrixOutput<'a> {
-    pub(crate) fn new(table: &'a Table) -> Self {
+    pub(crate) fn new(table: &'a Table, skipped: &[SkippedDrill]) -> Self {
         Self {
             format: NEWEST,
             comparisons: Comparison::all(table),
             retested: RetestedFailure::in_table(table),
+            skipped: skipped.to_vec(),
             table,
         }
     }
@@ -56,6 +60,9 @@ pub(crate) struct RunsOutput {
     /// Known failures on versions that are newer than the last measured one.
     #[serde(default)]
     retested: Vec<RetestedFailure>,
+    /// Selected drills that did not run.
+    #[serde(default)]
+    skipped: Vec<SkippedDrill>,
 }
 
 /// One run of a drill.
@@ -87,12 +94,13 @@ impl RunOutput {
 }
 
 impl RunsOutput {
-    pub(crate) fn new(runs: &[RunRecord]) -> Self {
+    pub(crate) fn new(runs: &[RunRecord], skipped: &[SkippedDrill]) -> Self {
         Self {
             format: NEWEST_RESULT,
             lifeboat: lifeboat_archive::release::version(),
             runs: runs.iter().map(RunOutput::new).collect(),
             retested: RetestedFailure::in_runs(runs),
+            skipped: skipped.to_vec(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use crate::checker::RunRecord;
+use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
 
@@ -14,17 +15,43 @@ use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
 /// # Errors
 /// Does not fail in practice, because the report is written to memory.
 pub fn runs_as_junit(runs: &[RunRecord]) -> Result<String, quick_junit::SerializeError> {
+    junit_with_skipped(runs, &[])
+}
+
+pub(crate) fn junit_with_skipped(
+    runs: &[RunRecord],
+    skipped: &[SkippedDrill],
+) -> Result<String, quick_junit::SerializeError> {
     let mut report = Report::new("lifeboat drills");
     let mut versions: Vec<&str> = runs.iter().map(|run| run.server.as_str()).collect();
+    versions.extend(skipped.iter().map(version_of));
     versions.sort_unstable();
     versions.dedup();
     for version in versions {
         let mut suite = TestSuite::new(format!("nats-server {version}"));
         let runs = runs.iter().filter(|run| run.server == version);
         suite.add_test_cases(runs.map(test_case));
+        let skipped = skipped.iter().filter(|drill| version_of(drill) == version);
+        suite.add_test_cases(skipped.map(skipped_case));
         report.add_test_suite(suite);
     }
     report.to_string()
+}
+
+fn version_of(drill: &SkippedDrill) -> &str {
+    drill.server.as_deref().unwrap_or("unknown")
+}
+
+/// CI systems show a report with skipped tests as passed, so a skip that is not allowed is an error.
+fn skipped_case(drill: &SkippedDrill) -> TestCase {
+    let mut status = match drill.allowed {
+        true => TestCaseStatus::skipped(),
+        false => TestCaseStatus::non_success(NonSuccessKind::Error),
+    };
+    status.set_message(format!("skipped, {}", drill.reason));
+    let mut case = TestCase::new(drill.scenario.clone(), status);
+    case.set_classname("skipped");
+    case
 }
 
 fn test_case(run: &RunRecord) -> TestCase {

@@ -8,16 +8,27 @@ use lifeboat_drill::summary::{
     counts, port_forward_note, recovery_time, remarks, restore_test_table, runs_table, unchecked,
 };
 
+use super::skipped::{skipped_count, skipped_lines};
 use super::text::retested;
 use crate::checker::{Details, RunRecord};
+use crate::matrix::SkippedDrill;
 use crate::restore_test::RestoreTest;
 
 /// Formats runs: the counts, the table, and the findings of runs with unexpected results.
 pub fn runs_markdown(runs: &[RunRecord]) -> String {
+    markdown_with_skipped(runs, &[])
+}
+
+pub(crate) fn markdown_with_skipped(runs: &[RunRecord], skipped: &[SkippedDrill]) -> String {
     let mut parts = vec![
-        format!("### Lifeboat drills: {}", counts(runs)),
+        format!(
+            "### Lifeboat drills: {}{}",
+            counts(runs),
+            skipped_count(skipped)
+        ),
         markdown_table(&runs_table(runs)),
     ];
+    parts.extend(markdown_list(&skipped_lines(skipped)));
     parts.extend(markdown_list(&retested(runs)));
     parts.extend(
         runs.iter()
@@ -90,7 +101,7 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
 }
 
 /// Formats a list whose items stay text. Returns nothing without items.
-fn markdown_list(items: &[String]) -> Option<String> {
+pub(super) fn markdown_list(items: &[String]) -> Option<String> {
     let items = items.iter().map(|item| format!("- {}", escape(item)));
     items.reduce(|list, item| list + "\n" + &item)
 }

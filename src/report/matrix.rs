@@ -4,8 +4,9 @@ use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table as TextTable};
 
 use super::comparison::{comparison_markdown, comparison_text};
-use super::markdown::{escape, markdown_table};
-use crate::matrix::{Cell, Change, KnownStatus, Row, Table};
+use super::markdown::{escape, markdown_list, markdown_table};
+use super::skipped::{skipped_count, skipped_lines};
+use crate::matrix::{Cell, Change, KnownStatus, Row, SkippedDrill, Table};
 use crate::model::TestResult;
 
 /// Explains the marks in the cells.
@@ -14,6 +15,14 @@ const LEGEND: &str = "! unexpected result   k known failure   s known failure in
 /// Formats a matrix as text: the comparison if it has two versions, the table, the unexpected results, and the counts.
 /// Changes since an earlier matrix are marked.
 pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
+    matrix_text_with_skipped(table, earlier, &[])
+}
+
+pub(crate) fn matrix_text_with_skipped(
+    table: &Table,
+    earlier: Option<&Table>,
+    skipped: &[SkippedDrill],
+) -> String {
     let mut text_table = text_table(table, earlier);
     text_table
         .load_style(NOTHING)
@@ -24,17 +33,35 @@ pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
     if !unexpected.is_empty() {
         parts.push(unexpected.join("\n"));
     }
-    parts.push(matrix_counts(table));
+    if !skipped.is_empty() {
+        parts.push(skipped_lines(skipped).join("\n"));
+    }
+    parts.push(matrix_counts(table) + &skipped_count(skipped));
     parts.join("\n\n")
 }
 
 /// Formats a matrix in Markdown, with the known failures.
 pub fn matrix_markdown(table: &Table, earlier: Option<&Table>) -> String {
+    matrix_markdown_with_skipped(table, earlier, &[])
+}
+
+pub(crate) fn matrix_markdown_with_skipped(
+    table: &Table,
+    earlier: Option<&Table>,
+    skipped: &[SkippedDrill],
+) -> String {
     let mut parts = comparison_markdown(table);
     parts.extend([
         markdown_table(&text_table(table, earlier)),
-        format!("{LEGEND}\n\n{}", matrix_counts(table)),
+        format!(
+            "{LEGEND}\n\n{}{}",
+            matrix_counts(table),
+            skipped_count(skipped)
+        ),
     ]);
+    parts.extend(
+        markdown_list(&skipped_lines(skipped)).map(|list| format!("Skipped drills:\n\n{list}")),
+    );
     let known: Vec<_> = table
         .cells()
         .filter_map(|(row, version, cell)| {

@@ -12,9 +12,11 @@ use time::format_description::well_known::Rfc3339;
 
 use super::audit::{AuditReport, AuditView};
 use super::printable::printable_in_file;
+use super::skipped::skipped_labels;
 use super::writer_status::{Target, WriterStatus};
 use crate::checker::{Details, RunRecord};
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
+use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use lifeboat_engine::audit::{self, Severity, coverage, messages_since};
@@ -125,7 +127,18 @@ fn timestamp(text: &str) -> Option<f64> {
 /// # Errors
 /// Does not fail in practice, because the text is written to memory.
 pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
+    metrics_with_skipped(runs, &[])
+}
+
+pub(crate) fn metrics_with_skipped(
+    runs: &[RunRecord],
+    skipped: &[SkippedDrill],
+) -> Result<String, fmt::Error> {
     let mut metrics = Metrics::new("lifeboat_drill");
+    let skips = metrics.numbers("skipped", "1 for a selected drill that did not run");
+    for drill in skipped {
+        set(&skips, &skipped_labels(drill), 1.0);
+    }
     let help = "1 for the result of the last run, 0 for other results";
     let result = metrics.numbers("result", help);
     let help = "Whether the last run had the expected result";

@@ -25,6 +25,7 @@ mod restored;
 mod salvage;
 mod saved;
 mod servers;
+mod skipped;
 mod system;
 mod text;
 mod triage;
@@ -47,14 +48,17 @@ pub(crate) use explore::{
 };
 pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
+pub(crate) use junit::junit_with_skipped;
 pub use junit::runs_as_junit;
 pub use lab::{lab_text, lab_welcome};
 pub(crate) use lifeboat_drill::summary::app_answers;
 pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
+pub(crate) use markdown::markdown_with_skipped;
 pub use markdown::{restore_test_markdown, runs_markdown};
 pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
-pub(crate) use metrics::writer_as_metrics;
+pub(crate) use matrix::{matrix_markdown_with_skipped, matrix_text_with_skipped};
 pub use metrics::{audit_as_metrics, restore_test_as_metrics, runs_as_metrics};
+pub(crate) use metrics::{metrics_with_skipped, writer_as_metrics};
 pub(crate) use printable::printable;
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
@@ -73,12 +77,14 @@ pub(crate) use saved::{
     account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
 };
 pub(crate) use servers::{server_json, server_text};
+pub(crate) use skipped::{skipped_count, skipped_lines};
 pub(crate) use system::{
     system_backup_json, system_backup_text, system_info_text, system_plan_json, system_plan_text,
     system_point_json, system_point_text, system_restore_json, system_restore_text,
     system_round_json, system_round_text, system_verification_json, system_verification_text,
 };
 pub use text::summary;
+pub(crate) use text::summary_with_skipped;
 pub(crate) use triage::{brief_triage_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 

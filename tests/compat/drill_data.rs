@@ -298,6 +298,35 @@ fn a_scenario_and_a_matrix_of_format_2_keep_their_known_failure() {
     assert_eq!(cell["history"][0]["failed_by"][0], "misconfigured");
 }
 
+#[rstest]
+#[case("format-3", "unknown")]
+#[case("format-4", "machine")]
+fn a_partition_shows_its_skipped_drill(#[case] format: &str, #[case] cause: &str) {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, format, "matrix");
+    let merged = lifeboat
+        .call(&["merge", "matrix", "--json"])
+        .expect_code(11)
+        .json();
+    assert_eq!(merged["skipped"][0]["scenario"], "r3-out-of-memory");
+    assert_eq!(merged["skipped"][0]["cause"], cause);
+}
+
+#[test]
+fn a_scenario_and_matrices_of_format_4_open() {
+    let lifeboat = Lifeboat::new();
+    copy(&lifeboat, "format-4", "series.toml");
+    let _valid = lifeboat
+        .call(&["drill", "check", "series.toml"])
+        .expect_code(0);
+    for matrix in ["matrix", "unfinished"] {
+        assert!(
+            report(&lifeboat, &sample("format-4", matrix))
+                .contains("r3-out-of-memory on 2.15.1: skipped")
+        );
+    }
+}
+
 #[test]
 fn a_history_of_format_4_is_checked_again_with_its_filters() {
     let html = report(&Lifeboat::new(), &sample("format-3", "drill"));
@@ -628,8 +657,8 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 }
 
 #[rstest]
-#[case::scenario("newer.toml", "format = 4\nsteps = 1", "drill check newer.toml")]
-#[case::scenario_of_a_lab("newer.toml", "format = 4", "lab up --scenario newer.toml")]
+#[case::scenario("newer.toml", "format = 5\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 5", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
     "{\"format\":5,\"at_us\":1,\"event\":\"ready\"}\n",
@@ -637,19 +666,19 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 )]
 #[case::result("result.json", "{\"format\":4}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
-#[case::matrix("matrix.json", "{\"format\":4,\"servers\":[],\"rows\":[]}", "report .")]
-#[case::earlier_matrix("matrix.json", "{\"format\":4}", "maintain merge . --against .")]
+#[case::matrix("matrix.json", "{\"format\":5,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":5}", "maintain merge . --against .")]
 #[case::record(
     "record.json",
-    "{\"format\":4}",
+    "{\"format\":5}",
     "maintain merge . --record record.json"
 )]
 #[case::runs("results.jsonl", "{\"format\":4}\n", "maintain merge .")]
 #[case::reported_runs("results.jsonl", "{\"format\":4}\n", "report .")]
-#[case::exploration("exploration.json", "{\"format\":4}", "report .")]
+#[case::exploration("exploration.json", "{\"format\":5}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
-    "{\"format\":4}",
+    "{\"format\":5}",
     "drill explore --out . --drills 1"
 )]
 fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
@@ -658,9 +687,9 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "history.jsonl" => 5,
+        "result.json" | "results.jsonl" => 4,
         "restore-test.json" => 3,
-        _ => 4,
+        _ => 5,
     };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {

@@ -21,8 +21,10 @@ mod needs_helm;
 mod results;
 mod scripts;
 mod server_config;
+mod skipped;
 mod stdio;
 mod workloads;
+mod wrappers;
 
 use serde_json::Value;
 

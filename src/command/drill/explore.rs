@@ -86,8 +86,12 @@ pub(crate) async fn run(options: DrillExplore) -> Outcome {
     printed.and(written)?;
     Ok(match summary.result {
         TestResult::Fail => Exit::Failed,
-        TestResult::Inconclusive if options.time_limit.is_some() => Exit::Inconclusive,
-        // Without a limit, the code has always meant only that no defect was found.
+        TestResult::Inconclusive
+            if options.time_limit.is_some() || !summary.unfinished_lines().is_empty() =>
+        {
+            Exit::Inconclusive
+        }
+        // Without a limit, the code means only that the requested work has found no defect.
         TestResult::Inconclusive | TestResult::Pass => Exit::Done,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::Path;
 
 use futures_util::StreamExt as _;
@@ -11,24 +11,30 @@ use semver::Version;
 
 use super::matrix_files::{TABLE, TrackRecord, read_table};
 use super::partition_file::write_partition;
-use super::scenarios::{Runner, exit_of, find_binary, find_engine, is_runnable, run_name, select};
+use super::scenarios::{Runner, exit_of, find_binary, find_engine, run_name, select};
+use super::selection::{Selection, announce, exit_with_skipped, unfinished};
 use super::server_config;
 use crate::checker::RunRecord;
 use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
 use crate::command::output::print_result;
-use crate::command::report_files::MetricsFile;
+use crate::command::report_files::{MetricsFile, write_atomically};
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::MATRIX;
 use crate::exit::Exit;
 use crate::matrix::{
-    Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, Table, plan, repetitions,
+    PARTITION, Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, SkipCause, SkipList,
+    SkippedDrill, Table, UNFINISHED, plan, repetitions,
 };
 use crate::model::quote_path;
-use crate::report::{MatrixOutput, matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics};
+use crate::report::{
+    MatrixOutput, junit_with_skipped, matrix_markdown_with_skipped, matrix_text_with_skipped,
+    metrics_with_skipped,
+};
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 use lifeboat_archive::model::count;
+use lifeboat_check::format::with_format;
 
 const MARKDOWN: &str = "matrix.md";
 const JUNIT: &str = "junit.xml";
@@ -44,24 +50,10 @@ pub(crate) async fn run(options: DrillMatrix) -> Outcome {
     let partition = partition.map_err(|text| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
     let record = TrackRecord::open(options.record.as_deref(), &sources)?;
-    let runtime = find_runtime(&options.runtime).await?;
-    let matrix = MatrixRunner {
-        servers: find_servers(&versions, options.offline).await?,
-        runner: Runner {
-            runtime,
-            artifacts: options.out.join(RUNS),
-            seed: None,
-            offline: options.offline,
-            pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
-            progress: DrillProgress::new(ui::can_draw(options.no_progress)),
-        },
-        options: &options,
-    };
+    let matrix = MatrixRunner::new(&options, &versions).await?;
     server_config::check_newest(&sources, &matrix.servers, options.offline).await?;
-    let runnable = runnable(&sources, runtime);
     // Partitions have to be the same on every machine, whatever it can run.
     let mut planned = plan(&sources, &versions, rounds, partition);
-    planned.retain(|one| runnable.contains(one.source.scenario.name.as_str()));
     let mut results = Results::open(&options.out, options.resume)?;
     results.update_digests(&sources);
     let done = results.done();
@@ -71,6 +63,10 @@ pub(crate) async fn run(options: DrillMatrix) -> Outcome {
         // The runs of a resumed matrix may be on record already.
         done.contains(&key) || usize::from(one.round) > on_record
     });
+    let drills = matrix.list_drills(&sources, partition, &planned);
+    announce(&drills);
+    // Another machine may have run the drill before.
+    planned.retain(|run| can_run(&drills, run) || done.contains(&matrix.key(run)));
     let keys: BTreeSet<_> = planned.iter().map(|one| matrix.key(one)).collect();
     // Repetitions beyond the plan belong to its last round.
     results.retain(|done| {
@@ -87,22 +83,29 @@ pub(crate) async fn run(options: DrillMatrix) -> Outcome {
         count(versions.len() as u64, "version"),
         keys.len().saturating_sub(planned.len())
     ));
+    mark_unfinished(&options.out, results.lacking(drills.clone()))?;
     matrix.run(&planned, &mut results).await?;
     if max_rounds > rounds {
-        matrix.repeat(&sources, max_rounds, &mut results).await?;
+        matrix
+            .repeat(&sources, &drills, max_rounds, &mut results)
+            .await?;
     }
-    write_partition(&options, &sources, &matrix.servers, rounds, &results)?;
+    let skipped = results.lacking(drills);
+    write_partition(
+        &options,
+        &sources,
+        &matrix.servers,
+        rounds,
+        &results,
+        &skipped,
+    )?;
     if let Some(record) = &record {
         record.add(&results)?;
     }
     if keys.is_empty() && (partition != Partition::default() || record.is_some()) {
-        // Empty results, so that CI jobs always find the files.
-        ui::status("nothing to run");
-        destination.write_files(&Table::default(), &[])?;
-        destination.metrics.write(|| runs_as_metrics(&[]))?;
-        return Ok(Exit::Done);
+        return destination.write_empty(&skipped);
     }
-    destination.write(&results)
+    destination.write(&results, &skipped)
 }
 
 /// The number of runs of every drill, and the most runs of one that differs between versions.
@@ -130,18 +133,68 @@ struct MatrixRunner<'a> {
     options: &'a DrillMatrix,
 }
 
-impl MatrixRunner<'_> {
+impl<'a> MatrixRunner<'a> {
+    async fn new(options: &'a DrillMatrix, versions: &[Version]) -> Result<Self, Failure> {
+        let runtime = find_runtime(&options.runtime).await?;
+        Ok(Self {
+            servers: find_servers(versions, options.offline).await?,
+            runner: Runner {
+                runtime,
+                artifacts: options.out.join(RUNS),
+                seed: None,
+                offline: options.offline,
+                pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
+                progress: DrillProgress::new(ui::can_draw(options.no_progress)),
+            },
+            options,
+        })
+    }
+
     fn key(&self, one: &PlannedRun) -> RunKey {
         let server = self.servers.get(&one.server);
         let sha256 = server.map_or("", |server| server.sha256.as_str());
         one.key(sha256, &self.options.runtime.runtime)
     }
 
+    /// Returns what to report of each drill and version of the partition if it lacks runs.
+    fn list_drills(
+        &self,
+        sources: &[Source],
+        partition: Partition,
+        planned: &[PlannedRun],
+    ) -> Vec<SkippedDrill> {
+        let versions: Vec<_> = self.servers.keys().cloned().collect();
+        let selection = Selection {
+            arguments: &self.options.scenarios,
+            allow_skipped: &self.options.table.allow_skipped,
+            versions: &versions,
+            runtime: self.runner.runtime,
+        };
+        let mut drills = Vec::new();
+        for (_, source) in sources
+            .iter()
+            .enumerate()
+            .filter(|(index, _)| partition.contains(*index))
+        {
+            for server in &versions {
+                let is_own = |run: &&PlannedRun| {
+                    run.source.scenario.name == source.scenario.name && run.server == *server
+                };
+                let runs = match source.scenario.applies_to(server) {
+                    true => planned.iter().filter(is_own).count(),
+                    false => self.options.repeat.unwrap_or(1).into(),
+                };
+                let skip = selection.skip(source, server, runs);
+                drills.push(skip.unwrap_or_else(|| unfinished(source, Some(server), runs)));
+            }
+        }
+        // A track record has all runs of the others.
+        drills.retain(|drill| drill.planned_runs > 0);
+        drills
+    }
+
     /// Adds each run to the results when it ends.
     async fn run(&self, planned: &[PlannedRun], results: &mut Results) -> Result<(), Failure> {
-        if !planned.is_empty() {
-            remove_table(&self.options.out)?;
-        }
         let mut running = futures_util::stream::iter(planned)
             .map(|one| async move { (one, self.run_one(one).await) })
             // The resource pool limits how many run at once.
@@ -169,11 +222,13 @@ impl MatrixRunner<'_> {
     async fn repeat(
         &self,
         sources: &[Source],
+        drills: &[SkippedDrill],
         max_rounds: u16,
         results: &mut Results,
     ) -> Result<(), Failure> {
         loop {
-            let planned = repetitions(sources, results, max_rounds);
+            let mut planned = repetitions(sources, results, max_rounds);
+            planned.retain(|run| can_run(drills, run));
             if planned.is_empty() {
                 return Ok(());
             }
@@ -197,20 +252,25 @@ async fn find_runtime(args: &RuntimeArgs) -> Result<Runtime, Failure> {
     Ok(runtime)
 }
 
-/// Removes the table of an earlier matrix. A report after an interruption has to show all results.
-fn remove_table(out: &Path) -> io::Result<()> {
-    match fs::remove_file(out.join(TABLE)) {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => Ok(()),
+/// Records what has yet to run, and removes the reports of an earlier matrix, which would hide an interruption.
+fn mark_unfinished(out: &Path, skipped: Vec<SkippedDrill>) -> Result<(), Failure> {
+    let text = serde_json::to_string(&with_format(SkipList { skipped }))?;
+    write_atomically(&out.join(UNFINISHED), &text)?;
+    for name in [PARTITION, TABLE, MARKDOWN, JUNIT] {
+        if let Err(error) = fs::remove_file(out.join(name))
+            && error.kind() != ErrorKind::NotFound
+        {
+            return Err(error.into());
+        }
     }
+    Ok(())
 }
 
-/// The names of the drills that this machine can run.
-fn runnable(sources: &[Source], runtime: Runtime) -> BTreeSet<&str> {
-    let runnable = sources.iter();
-    let runnable = runnable.filter(|source| is_runnable(&source.scenario, runtime));
-    let names = runnable.map(|source| source.scenario.name.as_str());
-    names.collect()
+fn can_run(drills: &[SkippedDrill], run: &PlannedRun) -> bool {
+    let mut skipped = drills
+        .iter()
+        .filter(|drill| drill.cause == SkipCause::Machine);
+    skipped.all(|drill| drill.scenario != run.source.scenario.name)
 }
 
 /// Where the table of a matrix is written.
@@ -235,31 +295,50 @@ impl<'a> Destination<'a> {
         })
     }
 
-    pub(crate) fn write(self, results: &Results) -> Outcome {
+    pub(crate) fn write(self, results: &Results, skipped: &[SkippedDrill]) -> Outcome {
         let mut runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
         if self.fail_on_known {
             runs.iter_mut().for_each(RunRecord::reject_known_failure);
         }
         let table = Table::from_runs(results.runs().map(|(about, _)| about).zip(&runs));
-        self.write_files(&table, &runs)?;
-        let text = || matrix_text(&table, self.earlier.as_ref());
-        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table))?;
+        self.write_files(&table, &runs, skipped)?;
+        let text = || matrix_text_with_skipped(&table, self.earlier.as_ref(), skipped);
+        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
         print_result(self.as_json, || document, text)?;
-        self.metrics.write(|| runs_as_metrics(&runs))?;
+        self.metrics
+            .write(|| metrics_with_skipped(&runs, skipped))?;
         if let Some(out) = self.out {
             ui::status(&format!("\nresults: {}", out.display()));
             ui::status(&format!("HTML report: lifeboat report {}", quote_path(out)));
         }
-        Ok(exit_of(&runs))
+        Ok(exit_with_skipped(exit_of(&runs), skipped))
     }
 
-    fn write_files(&self, table: &Table, runs: &[RunRecord]) -> Result<(), Failure> {
+    /// Writes empty results, so that CI jobs always find the files.
+    fn write_empty(self, skipped: &[SkippedDrill]) -> Outcome {
+        ui::status("nothing to run");
+        let table = Table::default();
+        self.write_files(&table, &[], skipped)?;
+        if self.as_json {
+            let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
+            print_result(true, || document, String::new)?;
+        }
+        self.metrics.write(|| metrics_with_skipped(&[], skipped))?;
+        Ok(exit_with_skipped(Exit::Done, skipped))
+    }
+
+    fn write_files(
+        &self,
+        table: &Table,
+        runs: &[RunRecord],
+        skipped: &[SkippedDrill],
+    ) -> Result<(), Failure> {
         if let Some(out) = self.out {
             fs::create_dir_all(out)?;
-            let json = MATRIX.with_old_keys(&MatrixOutput::new(table))?;
+            let json = MATRIX.with_old_keys(&MatrixOutput::new(table, skipped))?;
             let json = serde_json::to_string_pretty(&json)?;
-            let markdown = matrix_markdown(table, self.earlier.as_ref());
-            let junit = runs_as_junit(runs)?;
+            let markdown = matrix_markdown_with_skipped(table, self.earlier.as_ref(), skipped);
+            let junit = junit_with_skipped(runs, skipped)?;
             for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {
                 fs::write(out.join(name), text)?;
             }

@@ -11,7 +11,7 @@ use super::partition_file::{Content, read_partition};
 use crate::cli::Merge;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::matrix::{Results, RunKey};
+use crate::matrix::{Results, ResultsError, RunKey, SkipCause, SkippedDrill, read_skipped};
 use crate::scenario::Catalog;
 use crate::ui;
 
@@ -20,6 +20,12 @@ const MAX_NAMED: usize = 20;
 
 type Part<'a> = (&'a PathBuf, Content);
 
+struct Merged {
+    results: Results,
+    /// What each directory lacks. Another directory may have these runs.
+    skipped: Vec<SkippedDrill>,
+}
+
 /// Merges all partitions of one matrix.
 pub(crate) fn partitions(options: &Merge) -> Outcome {
     merge(options, read_partitions)
@@ -27,21 +33,38 @@ pub(crate) fn partitions(options: &Merge) -> Outcome {
 
 /// Merges whatever runs the directories have.
 pub(crate) fn any_runs(options: &Merge) -> Outcome {
-    merge(options, |directories| Ok(Results::merge(directories)?))
+    merge(options, read_any)
 }
 
-fn merge(options: &Merge, read: fn(&[PathBuf]) -> Result<Results, Failure>) -> Outcome {
+fn read_any(directories: &[PathBuf]) -> Result<Merged, Failure> {
+    let results = Results::merge(directories)?;
+    let mut skipped = Vec::new();
+    for directory in directories {
+        let path = directory.clone();
+        skipped
+            .extend(read_skipped(directory).map_err(|source| ResultsError::Io { path, source })?);
+    }
+    Ok(Merged { results, skipped })
+}
+
+fn merge(options: &Merge, read: fn(&[PathBuf]) -> Result<Merged, Failure>) -> Outcome {
     let destination = Destination::open(&options.table, options.out.as_deref())?;
     let record = TrackRecord::open(options.record.as_deref(), &[])?;
-    let mut results = read(&options.directories)?;
+    let Merged {
+        mut results,
+        mut skipped,
+    } = read(&options.directories)?;
+    for drill in &mut skipped {
+        drill.allow(&options.table.allow_skipped);
+    }
     results.update_expected_results(Catalog::built_in()?.all());
     if let Some(record) = &record {
         record.add(&results)?;
     }
-    destination.write(&results)
+    destination.write(&results, &results.lacking(skipped))
 }
 
-fn read_partitions(directories: &[PathBuf]) -> Result<Results, Failure> {
+fn read_partitions(directories: &[PathBuf]) -> Result<Merged, Failure> {
     let parts = read_all(directories)?;
     let with_runs = parts.iter().filter(|(_, part)| !part.runs.is_empty());
     let directories: Vec<_> = with_runs.map(|(path, _)| (*path).clone()).collect();
@@ -67,8 +90,16 @@ fn read_partitions(directories: &[PathBuf]) -> Result<Results, Failure> {
         count(results.runs().count() as u64, "run"),
         count(parts.len() as u64, "partition")
     ));
-    note_drills_without_runs(&parts, &found);
-    Ok(results)
+    let catalog = Catalog::built_in()?;
+    let skipped = parts.iter().flat_map(|(_, part)| {
+        part.skipped
+            .clone()
+            .unwrap_or_else(|| drills_without_runs(part, &catalog))
+    });
+    Ok(Merged {
+        results,
+        skipped: skipped.collect(),
+    })
 }
 
 /// Reads each partition of a matrix once. Otherwise the error has a line for each problem, and the exit code of the first.
@@ -127,19 +158,34 @@ fn missing(parts: &BTreeMap<usize, Part<'_>>) -> Option<Failure> {
     (!named.is_empty()).then(|| Failure::new(Exit::Inconclusive, text))
 }
 
-/// The table has no row for these drills.
-fn note_drills_without_runs(parts: &[Part<'_>], runs: &BTreeSet<RunKey>) {
-    let drills = parts
+/// Format 1 does not say what was skipped, or why. It only shows which drills of a partition have no runs.
+fn drills_without_runs(part: &Content, catalog: &Catalog) -> Vec<SkippedDrill> {
+    let drills = part
+        .matrix
+        .drills
         .iter()
-        .take(1)
-        .flat_map(|(_, part)| &part.matrix.drills);
-    let names = drills.map(|(name, _)| name.as_str());
-    let unrun = names.filter(|name| runs.iter().all(|run| run.scenario != *name));
-    let unrun: Vec<_> = unrun.collect();
-    if !unrun.is_empty() {
-        ui::status(&format!(
-            "note: no runs of {}: they apply to other versions, need another machine, or are on record",
-            unrun.join(", ")
-        ));
-    }
+        .skip(part.number.saturating_sub(1));
+    let names = drills
+        .step_by(part.matrix.partitions.max(1))
+        .map(|(name, _)| name);
+    let unrun = names.filter(|name| part.runs.iter().all(|run| run.scenario != **name));
+    let skipped = unrun.map(|name| {
+        let built_in = catalog
+            .all()
+            .iter()
+            .find(|source| source.scenario.name == *name);
+        let mut versions = part.matrix.servers.keys();
+        SkippedDrill {
+            scenario: name.clone(),
+            server: None,
+            cause: SkipCause::Unknown,
+            reason: String::from(
+                "it applies to other versions, needs another machine, or is on record",
+            ),
+            planned_runs: 1,
+            allowed: built_in
+                .is_some_and(|source| !versions.any(|version| source.scenario.applies_to(version))),
+        }
+    });
+    skipped.collect()
 }

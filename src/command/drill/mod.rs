@@ -12,4 +12,5 @@ pub(super) mod overrides;
 mod partition_file;
 pub(super) mod run;
 pub(super) mod scenarios;
+mod selection;
 mod server_config;

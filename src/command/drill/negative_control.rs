@@ -1,28 +1,39 @@
 //! `maintain negative-control`
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use semver::Version;
 
-use super::scenarios::{Runner, applies, find_server, is_runnable, select};
+use super::scenarios::{Runner, find_server, select};
+use super::selection::{Selection, exit_with_skipped, unfinished};
 use crate::checker::{Finding, FindingKind, RunRecord};
 use crate::cli::NegativeControl;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
+use crate::matrix::{SkipCause, SkippedDrill};
 use crate::model::TestResult;
+use crate::report::skipped_lines;
 use crate::scenario::{Control, Source};
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 
 pub(crate) async fn run(options: NegativeControl) -> Outcome {
-    let mut sources = select(&options.scenarios, |_| true)?;
+    let sources = select(&options.scenarios, |_| true)?;
     let (server, runtime) = find_server(&options.server, &options.runtime).await?;
     ui::status(&format!("{server}: {}", server.path.display()));
-    sources.retain(|source| applies(&source.scenario, &server.version));
-    sources.retain(|source| is_runnable(&source.scenario, runtime));
-    // With a known failure, the control fails for another reason.
-    let (tried, skipped): (Vec<_>, Vec<_>) = sources.into_iter().partition(|source| {
-        let expected = source.scenario.expect.result_for(&server.version);
-        expected.result == TestResult::Pass
-    });
+    let selection = Selection {
+        arguments: &options.scenarios,
+        allow_skipped: &options.allow_skipped,
+        versions: std::slice::from_ref(&server.version),
+        runtime,
+    };
+    let mut tried = Vec::new();
+    let mut skipped = Vec::new();
+    for source in sources {
+        match skip(&selection, &source, &server.version) {
+            Some(drill) => skipped.push(drill),
+            None => tried.push(source),
+        }
+    }
     let runner = Runner {
         runtime,
         artifacts: options.artifacts,
@@ -44,12 +55,24 @@ pub(crate) async fn run(options: NegativeControl) -> Outcome {
         .await?;
     let runs: Vec<_> = kinds.into_iter().zip(runs).collect();
     let mut lines: Vec<_> = runs.iter().map(describe).collect();
-    lines.extend(skipped.iter().map(|source| {
-        let name = &source.scenario.name;
-        format!("{name}: skipped, it has a known failure on this version")
-    }));
+    lines.extend(skipped_lines(&skipped));
     ui::print(&lines.join("\n"))?;
-    exit_of(&runs)
+    Ok(exit_with_skipped(exit_of(&runs)?, &skipped))
+}
+
+/// With a known failure, the control would fail for another reason.
+fn skip(selection: &Selection<'_>, source: &Source, server: &Version) -> Option<SkippedDrill> {
+    if source.scenario.expect.result_for(server).result == TestResult::Pass {
+        return selection.skip(source, server, 1);
+    }
+    let mut drill = SkippedDrill {
+        cause: SkipCause::Version,
+        reason: String::from("it has a known failure on this version"),
+        allowed: !selection.names(source),
+        ..unfinished(source, Some(server), 1)
+    };
+    drill.allow(selection.allow_skipped);
+    Some(drill)
 }
 
 fn describe((control, run): &(Control, RunRecord)) -> String {

@@ -15,12 +15,11 @@ use crate::cli::DrillMatrix;
 use crate::command::Failure;
 use crate::command::report_files::write_atomically;
 use crate::exit::Exit;
-use crate::matrix::{Results, RunKey};
+use crate::matrix::{PARTITION, Results, RunKey, SkippedDrill, UNFINISHED};
 use crate::scenario::Source;
 use lifeboat_check::format::check_format_up_to;
 
-const FILE: &str = "partition.json";
-const FORMAT: u64 = 1;
+const FORMAT: u64 = 2;
 const RESULTS: &str = "results.jsonl";
 
 /// What all partitions of a matrix have in common.
@@ -30,7 +29,7 @@ pub(crate) struct WholeMatrix {
     /// The names and digests of the drills, in the order that decides their partition.
     pub(crate) drills: Vec<(String, String)>,
     /// The SHA-256 of each server.
-    servers: BTreeMap<Version, String>,
+    pub(crate) servers: BTreeMap<Version, String>,
     repeat: u16,
     runtime: String,
 }
@@ -44,6 +43,9 @@ pub(crate) struct Content {
     /// The results of a resumed matrix can have other runs, too.
     pub(crate) runs: BTreeSet<RunKey>,
     results_sha256: String,
+    /// Absent in format 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) skipped: Option<Vec<SkippedDrill>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,6 +63,7 @@ pub(crate) fn write_partition(
     servers: &BTreeMap<Version, ServerBinary>,
     repeat: u16,
     results: &Results,
+    skipped: &[SkippedDrill],
 ) -> Result<(), Failure> {
     let (number, partitions) = numbers(&options.partition).ok_or_else(|| {
         Failure::new(
@@ -83,18 +86,20 @@ pub(crate) fn write_partition(
         },
         runs: results.done(),
         results_sha256: results_digest(&options.out)?,
+        skipped: Some(skipped.to_vec()),
     };
     let file = PartitionFile {
         format: FORMAT,
         sha256: sha256(&serde_json::to_vec(&partition)?),
         partition,
     };
-    write_atomically(&options.out.join(FILE), &serde_json::to_string(&file)?)
+    write_atomically(&options.out.join(PARTITION), &serde_json::to_string(&file)?)?;
+    Ok(std::fs::remove_file(options.out.join(UNFINISHED))?)
 }
 
 /// Reads a partition, and checks that its files are as the matrix left them.
 pub(crate) fn read_partition(directory: &Path) -> Result<Content, Failure> {
-    let path = directory.join(FILE);
+    let path = directory.join(PARTITION);
     let damaged = |path: &Path, reason: &dyn std::fmt::Display| {
         let text = format!(
             "{} is damaged: {reason}; copy the directory again, or run its partition again",
@@ -163,11 +168,14 @@ fn unreadable(directory: &Path, error: &io::Error) -> Failure {
         (Exit::Usage, text)
     } else if error.kind() == ErrorKind::NotFound {
         let text = format!(
-            "{name} is not a finished partition: it has no {FILE}; continue it with `drill matrix --resume`"
+            "{name} is not a finished partition: it has no {PARTITION}; continue it with `drill matrix --resume`"
         );
         (Exit::Inconclusive, text)
     } else {
-        let text = format!("can't read {}: {error}", directory.join(FILE).display());
+        let text = format!(
+            "can't read {}: {error}",
+            directory.join(PARTITION).display()
+        );
         (Exit::Damaged, text)
     };
     Failure::new(exit, text)

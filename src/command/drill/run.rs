@@ -1,6 +1,5 @@
 //! `drill run`
 
-use std::path::Path;
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
@@ -9,9 +8,8 @@ use lifeboat_harness::{Runtime, ServerBinary};
 use lifeboat_kubernetes::Context;
 
 use super::kubernetes;
-use super::scenarios::{
-    Runner, applies, exit_of, find_server, is_runnable, print_runs, run_name, select,
-};
+use super::scenarios::{Runner, exit_of, find_server, print_runs, run_name, select};
+use super::selection::{Selection, announce, exit_with_skipped, unfinished};
 use crate::checker::RunRecord;
 use crate::cli::DrillRun;
 use crate::command::interrupt::interruption;
@@ -19,7 +17,8 @@ use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome};
 use crate::environment::check_configs;
 use crate::exit::Exit;
-use crate::report::{runs_as_junit, runs_as_metrics, runs_markdown};
+use crate::matrix::{SkipCause, SkippedDrill};
+use crate::report::{junit_with_skipped, markdown_with_skipped, metrics_with_skipped};
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
@@ -31,8 +30,7 @@ enum Servers {
     Kubernetes(Context),
 }
 
-/// Finds the servers, checks the drills for them, and leaves out those that do not apply.
-async fn find_servers(options: &DrillRun, sources: &mut Vec<Source>) -> Result<Servers, Failure> {
+async fn find_servers(options: &DrillRun, sources: &[Source]) -> Result<Servers, Failure> {
     if options.runtime.runtime == KUBERNETES {
         return kubernetes::prepare(options, sources)
             .await
@@ -54,17 +52,46 @@ async fn find_servers(options: &DrillRun, sources: &mut Vec<Source>) -> Result<S
     }
     let (server, runtime) = find_server(&options.server, &options.runtime).await?;
     ui::status(&format!("{server}: {}", server.path.display()));
-    sources.retain(|source| {
-        let scenario = &source.scenario;
-        // A drill that was named is always tried, and reports what is missing. Others are skipped.
-        let is_it = |name: &String| *name == scenario.name || Path::new(name) == source.path;
-        let is_named = options.scenarios.iter().any(is_it);
-        applies(scenario, &server.version) && (is_named || is_runnable(scenario, runtime))
-    });
-    for source in sources {
-        check_configs(&source.scenario.setup, &server, options.server.offline).await?;
-    }
     Ok(Servers::Local(server, runtime))
+}
+
+/// Leaves out the drills that can't run, and checks the others. Returns what to report of each drill if it lacks runs.
+async fn plan(
+    options: &DrillRun,
+    servers: &Servers,
+    sources: &mut Vec<Source>,
+) -> Result<Vec<SkippedDrill>, Failure> {
+    let rounds = usize::from(options.repeat);
+    let Servers::Local(server, runtime) = servers else {
+        return Ok(sources
+            .iter()
+            .map(|source| unfinished(source, None, rounds))
+            .collect());
+    };
+    let selection = Selection {
+        arguments: &options.scenarios,
+        allow_skipped: &options.allow_skipped,
+        versions: std::slice::from_ref(&server.version),
+        runtime: *runtime,
+    };
+    let mut drills = Vec::new();
+    sources.retain(|source| {
+        // A drill that was named is tried, and its run reports what the machine lacks.
+        let is_tried = |drill: &SkippedDrill| {
+            drill.cause == SkipCause::Machine && !drill.allowed && selection.names(source)
+        };
+        let skip = selection
+            .skip(source, &server.version, rounds)
+            .filter(|drill| !is_tried(drill));
+        let can_run = skip.is_none();
+        drills.push(skip.unwrap_or_else(|| unfinished(source, Some(&server.version), rounds)));
+        can_run
+    });
+    announce(&drills);
+    for source in sources {
+        check_configs(&source.scenario.setup, server, options.server.offline).await?;
+    }
+    Ok(drills)
 }
 
 /// Runs drills. After an interruption, the finished ones are reported.
@@ -73,7 +100,11 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
     let interruption = || Failure::from(BackupError::Interrupted);
     let mut sources = select(&options.scenarios, Source::is_core)?;
     let servers = tokio::select! {
-        found = find_servers(&options, &mut sources) => found?,
+        found = find_servers(&options, &sources) => found?,
+        () = &mut interrupted => return Err(interruption()),
+    };
+    let mut skipped = tokio::select! {
+        planned = plan(&options, &servers, &mut sources) => planned?,
         () = &mut interrupted => return Err(interruption()),
     };
     let reports = ReportFiles::create(&options.reports)?;
@@ -125,12 +156,15 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
     if options.fail_on_known {
         runs.iter_mut().for_each(RunRecord::reject_known_failure);
     }
-    print_runs(&runs, options.json)?;
+    skipped.retain(|drill| drill.lacks_runs(&runs));
+    print_runs(&runs, &skipped, options.json)?;
     reports.write(|| ReportTexts {
-        junit: runs_as_junit(&runs),
-        markdown: runs_markdown(&runs),
+        junit: junit_with_skipped(&runs, &skipped),
+        markdown: markdown_with_skipped(&runs, &skipped),
         // Without all drills, the earlier metrics stay.
-        metrics: failure.is_none().then(|| runs_as_metrics(&runs)),
+        metrics: failure
+            .is_none()
+            .then(|| metrics_with_skipped(&runs, &skipped)),
     })?;
-    failure.map_or_else(|| Ok(exit_of(&runs)), Err)
+    failure.map_or_else(|| Ok(exit_with_skipped(exit_of(&runs), &skipped)), Err)
 }

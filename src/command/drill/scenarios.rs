@@ -18,13 +18,14 @@ use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
-use crate::drill::{check_requirements, run_drill, run_on_kubernetes};
+use crate::drill::{run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_configs};
 use crate::exit::Exit;
+use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use crate::report::{
     RunsOutput, describe_definitions, drill_json, drills_on_terminal, drills_text, groups_text,
-    summary,
+    summary_with_skipped,
 };
 use crate::scenario::{Catalog, Scenario, Source, warn_of_kubernetes_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
@@ -199,11 +200,15 @@ pub(crate) fn report_old_words(path: &Path, scenario: &Scenario) {
 }
 
 /// Prints finished runs.
-pub(crate) fn print_runs(runs: &[RunRecord], as_json: bool) -> Result<(), Failure> {
+pub(crate) fn print_runs(
+    runs: &[RunRecord],
+    skipped: &[SkippedDrill],
+    as_json: bool,
+) -> Result<(), Failure> {
     if !as_json {
-        return Ok(ui::print(&summary(runs))?);
+        return Ok(ui::print(&summary_with_skipped(runs, skipped))?);
     }
-    let document = RUNS.with_old_keys(&RunsOutput::new(runs))?;
+    let document = RUNS.with_old_keys(&RunsOutput::new(runs, skipped))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)
 }
 
@@ -214,27 +219,6 @@ pub(crate) fn run_name(name: &str, round: usize, rounds: usize) -> String {
     } else {
         name.to_owned()
     }
-}
-
-/// Whether a drill applies to a server version. If not, the reason is printed.
-pub(crate) fn applies(scenario: &Scenario, server: &Version) -> bool {
-    let applies = scenario.applies_to(server);
-    if let Some(servers) = scenario.servers.as_ref().filter(|_| !applies) {
-        let name = &scenario.name;
-        ui::status(&format!(
-            "{name}: skipped, it applies to nats-server {servers}, not {server}"
-        ));
-    }
-    applies
-}
-
-/// Whether a runtime can run a drill. If not, the reason is printed.
-pub(crate) fn is_runnable(scenario: &Scenario, runtime: Runtime) -> bool {
-    let checked = check_requirements(scenario, runtime);
-    if let Err(reason) = &checked {
-        ui::status(&format!("{}: skipped: {reason}", scenario.name));
-    }
-    checked.is_ok()
 }
 
 /// Finds the server and the runtime for all drills.

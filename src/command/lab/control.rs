@@ -147,7 +147,7 @@ pub(crate) async fn down(options: &LabDown) -> Outcome {
         ui::status("no lab is running");
     }
     if !runs.is_empty() || (names.is_empty() && options.json) {
-        print_runs(&runs, options.json)?;
+        print_runs(&runs, &[], options.json)?;
     }
     match last_failure {
         Some(failure) => Err(failure),
