@@ -25,6 +25,9 @@ on:
       drills:
         description: Built-in drills, groups, or scenario files of the calling repository; by default all built-in drills
         type: string
+      allow-skipped:
+        description: Patterns of the drills that may be skipped; by default r3-out-of-memory, which needs containers
+        type: string
       repeat:
         description: Number of runs of each drill and version; by default as in `drill matrix`
         type: number
@@ -46,6 +49,7 @@ env:
   SERVER_VERSIONS: ${{ inputs.server-versions }}
   SERVER_BUILD: ${{ inputs.server-artifact && '.server/nats-server' || '' }}
   DRILLS: ${{ inputs.drills }}
+  ALLOW_SKIPPED: ${{ inputs.allow-skipped }}
   REPEAT: ${{ inputs.repeat || '' }}
   PARTITIONS: ${{ inputs.partitions }}
   SEED: ${{ github.run_id }}
@@ -129,7 +133,14 @@ jobs:
           JOB: ${{ matrix.job }}
         run: |
           chmod +x "$LIFEBOAT" ${SERVER_BUILD:+"$SERVER_BUILD"}
-          .lifeboat/.ci/long run "$JOB"
+          case $JOB in
+          # Only root can mount the disks for power and disk failures.
+          catalog-*) sudo --preserve-env env "PATH=$PATH" .lifeboat/.ci/long run "$JOB" ;;
+          *) .lifeboat/.ci/long run "$JOB" ;;
+          esac
+      # The artifacts of drills are private to their owner.
+      - if: always() && startsWith(matrix.job, 'catalog-')
+        run: sudo chown -R "$(id -u)" long-results
       - if: always()
         uses: actions/upload-artifact@v7
         with:
