@@ -98,7 +98,7 @@ times in seconds, and no messages above 32 MiB.
 
 {EXIT_CODES}"))]
 pub(crate) struct Convert {
-    /// Backup
+    /// Backup of a stream, or of an account
     pub backup: PathBuf,
     /// New directory
     pub target: PathBuf,

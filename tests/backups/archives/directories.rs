@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use lifeboat_archive::BackupLayout;
 use serde_json::json;
 
 use crate::support::context::TestContext;
@@ -182,4 +183,49 @@ async fn directories_of_the_system_do_no_harm() {
     let _skipped = call(&context, "restore account", &["--if-exists", "skip"]).expect_code(0);
     fs::create_dir(context.path("account/D")).unwrap();
     let _damaged = call(&context, "verify", &[]).expect_code(13);
+}
+
+#[tokio::test]
+async fn account_is_converted_completely_or_not_at_all() {
+    let context = start_with_backup().await;
+    let target = context.path("converted");
+    let options = [target.to_str().unwrap(), "--to", "block"];
+    let convert = || call(&context, "convert", &options);
+    let renaming = [&options[..], &["--rename", "D"]].concat();
+    expect_output(call(&context, "convert", &renaming), 2, "one stream");
+    rename(&context, "account/B", "away");
+    expect_output(convert(), 13, "B: it was saved");
+    rename(&context, "away", "account/B");
+    let archive = BackupLayout::at(context.path("account/C")).archive(context.format());
+    let intact = fs::read(&archive).unwrap();
+    fs::write(&archive, &intact[..intact.len() - 9]).unwrap();
+    expect_output(convert(), 13, "stream C");
+    assert!(!target.exists());
+
+    fs::write(&archive, intact).unwrap();
+    expect_output(convert(), 0, "3 streams converted");
+    assert_eq!(entries(&target).len(), STREAMS.len());
+    rename(&context, "account", "original");
+    rename(&context, "converted", "account");
+    let verified = call(&context, "verify", &["--json"]).expect_code(0);
+    assert_eq!(verified.json()["sealed"], true);
+    let _restored = call(&context, "restore account", &[]).expect_code(0);
+    for stream in STREAMS {
+        assert!(
+            context
+                .path(&format!("account/{stream}/stream.tar.s2"))
+                .is_file()
+        );
+        context.wait_messages(stream, 3).await;
+    }
+
+    // What the original lacks is missing from the result too, even without the record.
+    rename(&context, "account/B", "away");
+    rename(&context, "account/A/lifeboat-account.json", "record");
+    expect_output(convert(), 12, "3 streams were saved");
+    expect_output(
+        context.call_offline(&["verify", options[0]]),
+        12,
+        "3 streams were saved",
+    );
 }

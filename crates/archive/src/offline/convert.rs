@@ -25,11 +25,7 @@ pub fn convert(
     options: &RewriteOptions,
     on_read: Option<&ReadCallback>,
 ) -> Result<Manifest> {
-    Staging::check_target(target)?;
-    if target.starts_with(&backup.path) && backup.path.is_dir() {
-        let reason = "the target can't be inside the backup to convert";
-        return Err(OfflineError::invalid(target.display(), reason));
-    }
+    check_target(&backup.path, target)?;
     let assessment = assess(backup, Level::Content, on_read)?;
     assessment.defects.check()?;
     let (missing, sealed) = (assessment.missing(), assessment.sealed);
@@ -65,6 +61,15 @@ pub fn convert(
     manifest.write_from(&backup.origin(), &staging, backup.notes())?;
     staging.commit(on_read)?;
     Ok(manifest)
+}
+
+pub(super) fn check_target(backup: &Path, target: &Path) -> Result<()> {
+    Staging::check_target(target)?;
+    if target.starts_with(backup) && backup.is_dir() {
+        let reason = "the target can't be inside the backup to convert";
+        return Err(OfflineError::invalid(target.display(), reason));
+    }
+    Ok(())
 }
 
 /// Describes the original archive. `sha256` is its digest if the assessment computed it.
