@@ -6,6 +6,7 @@ mod input;
 mod install;
 pub(crate) mod leaks;
 mod machine;
+mod pip;
 mod scenario_mistakes;
 mod terminal;
 mod usage;

@@ -14,6 +14,13 @@ const PIP_COMMANDS: [&[&str]; 4] = [
     &["pip3"],
     &["pip"],
 ];
+/// Turns off the user's settings that keep pip from installing into a directory. Those for the index stay in effect.
+const OVERRIDES: [(&str, &str); 4] = [
+    ("PIP_USER", "0"),
+    ("PIP_REQUIRE_VIRTUALENV", "0"),
+    ("PIP_REQUIRE_VENV", "0"),
+    ("PIP_ROOT", "/"),
+];
 
 /// Installs the package into `directory` with the first pip that can. Returns the path of the binary and the name of
 /// the package.
@@ -31,9 +38,10 @@ pub(super) fn download(version: &Version, directory: &Path) -> Result<(PathBuf, 
             .args(["--timeout", "10", "--retries", "1"])
             .args(["--disable-pip-version-check", "--quiet", "--target"])
             .arg(directory)
+            // pip rejects a configured prefix beside a target, and ignores an empty variable.
+            .arg("--prefix=")
             .arg(&package)
-            // A user who sets this in the configuration of pip could not choose a directory.
-            .env("PIP_USER", "0")
+            .envs(OVERRIDES)
             .stdin(Stdio::null())
             .output();
         match output {
