@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
+use serde_json::json;
 use testcontainers::bollard::errors::Error as BollardError;
 use testcontainers::bollard::models::ContainerCreateBody;
 use testcontainers::bollard::query_parameters::{
-    CreateContainerOptions, CreateImageOptions, CreateImageOptionsBuilder, LogsOptionsBuilder,
+    CreateContainerOptions, CreateImageOptionsBuilder, ImportImageOptions, LogsOptionsBuilder,
     RemoveContainerOptionsBuilder, StartContainerOptions, WaitContainerOptions,
 };
 use testcontainers::bollard::{Docker, body_full};
@@ -20,7 +21,7 @@ use super::engine::{Engine, failed, is_not_found};
 use super::ownership::Owner;
 use super::volume::upload;
 use super::watchdog::register;
-use crate::binary::{ServerBinary, ServerSource, parse_version};
+use crate::binary::{ServerBinary, ServerSource, parse_version, sha256};
 use crate::error::{BinaryError, Result};
 
 /// The repository of the images that are built here.
@@ -59,7 +60,7 @@ async fn find_or_build(docker: &Docker, server: &ServerBinary) -> Result<String>
     if let Some(id) = find(docker, &name, &server.sha256).await? {
         return Ok(id);
     }
-    build(docker, server, &tag).await?;
+    build(docker, server, &name).await?;
     let image = find(docker, &name, &server.sha256).await?;
     image.ok_or_else(|| {
         failed(format!("building the image {name}"))("the engine cannot find the new image")
@@ -79,31 +80,48 @@ async fn find(docker: &Docker, name: &str, sha256: &str) -> Result<Option<String
     }
 }
 
-/// Builds an image that contains only the binary. It imports a file system, which needs no build cache.
-async fn build(docker: &Docker, server: &ServerBinary, tag: &str) -> Result<()> {
-    let binary = std::fs::read(&server.path)
-        .map_err(failed(format!("reading {}", server.path.display())))?;
-    let mut archive = ArchiveBuilder::new();
-    archive.file(BINARY, 0o755, &binary);
-    archive.directory("tmp", 0o777);
-    let options = CreateImageOptions {
-        changes: vec![
-            format!("ENTRYPOINT [\"/{BINARY}\"]"),
-            format!("LABEL {DIGEST_LABEL}={}", server.sha256),
-        ],
-        ..CreateImageOptionsBuilder::new()
-            .from_src("-")
-            .repo(REPOSITORY)
-            .tag(tag)
-            .message(&format!("nats-server {}", server.version))
-            .build()
-    };
-    let body = body_full(Bytes::from(archive.finish()));
-    let building = docker.create_image(Some(options), Some(body), None);
-    let built: Result<Vec<_>, BollardError> = building.try_collect().await;
-    built
-        .map(drop)
-        .map_err(failed(format!("building the image {REPOSITORY}:{tag}")))
+/// Builds an image that contains only the binary.
+///
+/// The engine loads a finished image. A build would leave a cache, and Podman reads the options of an import differently.
+async fn build(docker: &Docker, server: &ServerBinary, name: &str) -> Result<()> {
+    let what = || format!("building the image {name}");
+    let binary = read_linux_binary(server)?;
+    let engine = docker.version().await.map_err(failed(what()))?;
+    let mut layer = ArchiveBuilder::new();
+    layer.file(BINARY, 0o755, &binary);
+    layer.directory("tmp", 0o777);
+    let layer = layer.finish();
+    let config = json!({
+        "os": "linux",
+        "architecture": engine.arch,
+        "created": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
+        "config": { "Entrypoint": [format!("/{BINARY}")], "Labels": { DIGEST_LABEL: server.sha256 } },
+        "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{}", sha256(&layer))] },
+    });
+    // Podman would file a name without a registry under `localhost`, and search for it under `docker.io`.
+    let tag = format!("docker.io/{name}");
+    let manifest = json!([{ "Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"] }]);
+    let mut image = ArchiveBuilder::new();
+    image.file("manifest.json", 0o644, manifest.to_string().as_bytes());
+    image.file("config.json", 0o644, config.to_string().as_bytes());
+    image.file("layer.tar", 0o644, &layer);
+    let body = body_full(Bytes::from(image.finish()));
+    let loading = docker.import_image(ImportImageOptions::default(), body, None);
+    let loaded: Result<Vec<_>, BollardError> = loading.try_collect().await;
+    loaded.map(drop).map_err(failed(what()))
+}
+
+/// Reads the server's file. Rejects one that can't run in a container, such as a binary for macOS, or a script.
+fn read_linux_binary(server: &ServerBinary) -> Result<Vec<u8>> {
+    let path = server.path.display();
+    let binary = std::fs::read(&server.path).map_err(failed(format!("reading {path}")))?;
+    if binary.starts_with(b"\x7fELF") {
+        return Ok(binary);
+    }
+    Err(failed(format!("building an image from {path}"))(format!(
+        "containers need a binary for Linux; pass `--image nats:{}`, or set LIFEBOAT_IMAGE",
+        server.version
+    )))
 }
 
 /// Waits for an exclusive lock on a file. Images are built under a lock on the binary, which needs no separate
@@ -258,6 +276,20 @@ async fn run_once(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn binary_for_macos_is_rejected_with_the_image_to_use() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b"\xcf\xfa\xed\xfe").unwrap();
+        let server = ServerBinary {
+            path: file.path().to_owned(),
+            version: semver::Version::new(2, 12, 8),
+            sha256: String::new(),
+            source: ServerSource::Cache,
+        };
+        let error = read_linux_binary(&server).unwrap_err().to_string();
+        assert!(error.contains("`--image nats:2.12.8`"), "{error}");
+    }
 
     #[test]
     fn name_without_a_tag_means_latest() {

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use testcontainers::bollard::models::PortMap;
 use testcontainers::core::{AccessMode, IntoContainerPort as _, Mount};
 use testcontainers::runners::AsyncRunner as _;
 use testcontainers::{ContainerRequest, GenericImage, ImageExt as _};
@@ -127,14 +128,14 @@ impl NodeContainer {
         let volume = state.volume.as_ref().map(Volume::name);
         let mount = Mount::volume_mount(volume.unwrap_or_default(), MOUNT_POINT);
         let memory = state.memory;
-        let published = self.context.network.gateway().is_none();
-        let mut image = GenericImage::new(name, tag);
-        if published {
-            image = image
-                .with_exposed_port(CLIENT_PORT.tcp())
-                .with_exposed_port(MONITOR_PORT.tcp());
+        let mut request = ContainerRequest::from(GenericImage::new(name, tag));
+        if self.context.network.gateway().is_none() {
+            // The engine chooses free ports. Podman 4.3 ignores a request to publish all ports.
+            request = request
+                .with_mapped_port(0, CLIENT_PORT.tcp())
+                .with_mapped_port(0, MONITOR_PORT.tcp());
         }
-        image
+        request
             .with_container_name(&self.name)
             .with_hostname(self.key.to_string())
             .with_network(self.context.network.name())
@@ -144,7 +145,7 @@ impl NodeContainer {
             .with_cmd(["--config", CONFIG_PATH])
             .with_host_config_modifier(move |host| {
                 // By default, testcontainers publishes all ports that the image exposes.
-                host.publish_all_ports = Some(published);
+                host.publish_all_ports = Some(false);
                 host.memory = memory;
                 host.memory_swap = memory;
             })
@@ -220,9 +221,15 @@ impl NodeContainer {
             return Err(failed(what())("the container was removed"));
         };
         let host = container.get_host().await.map_err(failed(what()))?;
+        let inspected = self.inspect().await.map_err(failed(what()))?;
+        let ports = inspected
+            .network_settings
+            .and_then(|settings| settings.ports)
+            .unwrap_or_default();
         let address_of = async |port: u16| {
-            let published = container.get_host_port_ipv4(port.tcp()).await;
-            let address = format!("{host}:{}", published.map_err(failed(what()))?);
+            let published = published_port(&ports, port)
+                .ok_or_else(|| failed(what())(format!("port {port} is not published")))?;
+            let address = format!("{host}:{published}");
             let mut resolved = tokio::net::lookup_host(address)
                 .await
                 .map_err(failed(what()))?;
@@ -238,6 +245,14 @@ impl NodeContainer {
     }
 }
 
+/// Returns the host's IPv4 port for a port of a container. testcontainers would skip Podman's bindings, which have no address.
+fn published_port(ports: &PortMap, port: u16) -> Option<u16> {
+    let mut bindings = ports.get(&format!("{port}/tcp"))?.iter().flatten();
+    let binding =
+        bindings.find(|binding| binding.host_ip.as_ref().is_none_or(|ip| !ip.contains(':')))?;
+    binding.host_port.as_ref()?.parse().ok()
+}
+
 /// Connects as a client, and checks that the server sends its `INFO` message.
 async fn probe_server(addresses: Addresses) -> std::result::Result<(), String> {
     let reading = async {
@@ -251,5 +266,23 @@ async fn probe_server(addresses: Addresses) -> std::result::Result<(), String> {
         Ok(Ok(other)) => Err(format!("expected an INFO message; got {other:?}")),
         Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err(String::from("the server does not respond")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn published_ports_of_docker_and_podman_are_read() {
+        let ports = serde_json::json!({
+            "4222/tcp": [{ "HostIp": "::", "HostPort": "40001" }, { "HostIp": "0.0.0.0", "HostPort": "40002" }],
+            "8222/tcp": [{ "HostIp": "", "HostPort": "40003" }],
+            "6222/tcp": null,
+        });
+        let ports = serde_json::from_value(ports).unwrap();
+        assert_eq!(published_port(&ports, CLIENT_PORT), Some(40002));
+        assert_eq!(published_port(&ports, MONITOR_PORT), Some(40003));
+        assert_eq!(published_port(&ports, CLUSTER_PORT), None);
     }
 }

@@ -97,9 +97,22 @@ impl NodeContainer {
         failed(format!("{what} {}", self.name))
     }
 
+    /// Reads the container's state. Waits while Podman reports a brief state that bollard can't parse, such as `stopped`.
     pub(super) async fn inspect(&self) -> Result<ContainerInspectResponse, BollardError> {
-        let options = None::<InspectContainerOptions>;
-        self.docker().inspect_container(&self.name, options).await
+        let request = || {
+            self.docker()
+                .inspect_container(&self.name, None::<InspectContainerOptions>)
+        };
+        let parsed = until(KILL_TIMEOUT, || async {
+            match request().await {
+                Err(BollardError::JsonDataError { message, .. }) => Probe::Pending(message),
+                response => Probe::Ready(response),
+            }
+        });
+        match parsed.await {
+            Ok(response) => response,
+            Err(_) => request().await,
+        }
     }
 
     /// Returns the exit status of the server, or `None` while it runs.
