@@ -10,6 +10,7 @@ import shutil
 import subprocess
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import nats
@@ -194,7 +195,7 @@ class Servers(contextlib.AsyncExitStack):
         for node in self.nodes:
             for name in self.accounts:
                 body = {"server_name": node, "acc": self.keys[name].public}
-                await system.request("$SYS.REQ.SERVER.PING.CONNZ", body)
+                await until(partial(system.request, "$SYS.REQ.SERVER.PING.CONNZ", body))
 
     def kill(self, *nodes: str, wipe: str | None = None) -> None:
         """`wipe` is the part of the disk that is lost: ".", "jwt" or "jetstream"."""
