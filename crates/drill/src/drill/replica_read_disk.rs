@@ -149,7 +149,10 @@ fn read_copy(
     };
     let has_config =
         |(scan, _): &(Scan, _)| scan.defects.serious().all(|one| one.place != "meta.inf");
-    let encrypted = copy.join("meta.key").exists().then(scan).transpose()?;
+    let has_key = ["meta.key", "meta.key.new"]
+        .iter()
+        .any(|name| copy.join(name).exists());
+    let encrypted = has_key.then(scan).transpose()?;
     let (defect, (scan, archive)) = match encrypted.filter(has_config) {
         Some(scanned) => (None, scanned),
         None => (

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::error::Result;
 use super::file::{ConfigFile, invalid};
+use lifeboat_archive::files::has_stored_config;
 use lifeboat_archive::model::config::config_to_create;
 use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, assess, open_streams};
 use lifeboat_archive::{BackupLayout, Level};
@@ -19,7 +20,7 @@ pub(super) struct BackupConfigs {
 
 /// Whether a directory is the backup of one stream.
 pub(super) fn is_stream_backup(directory: &Path) -> bool {
-    !BackupLayout::at(directory).formats().is_empty() || directory.join("meta.inf").is_file()
+    !BackupLayout::at(directory).formats().is_empty() || has_stored_config(directory)
 }
 
 /// Reads the backup of a stream or an account. Archives are read to their end, because they contain the consumers.
