@@ -36,7 +36,7 @@ fn every_command_has_a_help_text() {
         assert!(help.contains(usage.trim_end()), "{help}");
     }
     let help = lifeboat.call(&["drill", "run", "--help"]).expect_code(0);
-    let code = "11  inconclusive: a check could not run, or no drill ran";
+    let code = "11  inconclusive: a check or a drill could not run";
     assert!(help.stdout.contains(code), "{}", help.stdout);
     let help = lifeboat
         .call(&["lab", "kill", "--help"])
