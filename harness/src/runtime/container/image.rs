@@ -12,7 +12,8 @@ use testcontainers::bollard::errors::Error as BollardError;
 use testcontainers::bollard::models::ContainerCreateBody;
 use testcontainers::bollard::query_parameters::{
     CreateContainerOptions, CreateImageOptionsBuilder, ImportImageOptions, LogsOptionsBuilder,
-    RemoveContainerOptionsBuilder, StartContainerOptions, WaitContainerOptions,
+    RemoveContainerOptionsBuilder, RemoveImageOptions, StartContainerOptions,
+    TagImageOptionsBuilder, WaitContainerOptions,
 };
 use testcontainers::bollard::{Docker, body_full};
 
@@ -60,11 +61,29 @@ async fn find_or_build(docker: &Docker, server: &ServerBinary) -> Result<String>
     if let Some(id) = find(docker, &name, &server.sha256).await? {
         return Ok(id);
     }
-    build(docker, server, &name).await?;
+    // Podman finds a loaded image only by a name with a host, but a tagged one also by a short name.
+    let loaded = format!("localhost/lifeboat-loading:{tag}");
+    build(docker, server, &loaded).await?;
+    rename(docker, &loaded, &tag)
+        .await
+        .map_err(failed(format!("naming the image {name}")))?;
     let image = find(docker, &name, &server.sha256).await?;
     image.ok_or_else(|| {
         failed(format!("building the image {name}"))("the engine cannot find the new image")
     })
+}
+
+/// Gives an image a tag in [`REPOSITORY`] instead of its name.
+async fn rename(docker: &Docker, name: &str, tag: &str) -> Result<(), BollardError> {
+    let options = TagImageOptionsBuilder::new()
+        .repo(REPOSITORY)
+        .tag(tag)
+        .build();
+    docker.tag_image(name, Some(options)).await?;
+    docker
+        .remove_image(name, None::<RemoveImageOptions>, None)
+        .await
+        .map(drop)
 }
 
 /// Returns the ID of the image with this name, if it contains the binary with this digest.
@@ -98,9 +117,8 @@ async fn build(docker: &Docker, server: &ServerBinary, name: &str) -> Result<()>
         "config": { "Entrypoint": [format!("/{BINARY}")], "Labels": { DIGEST_LABEL: server.sha256 } },
         "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{}", sha256(&layer))] },
     });
-    // Podman would file a name without a registry under `localhost`, and search for it under `docker.io`.
-    let tag = format!("docker.io/{name}");
-    let manifest = json!([{ "Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"] }]);
+    let manifest =
+        json!([{ "Config": "config.json", "RepoTags": [name], "Layers": ["layer.tar"] }]);
     let mut image = ArchiveBuilder::new();
     image.file("manifest.json", 0o644, manifest.to_string().as_bytes());
     image.file("config.json", 0o644, config.to_string().as_bytes());
