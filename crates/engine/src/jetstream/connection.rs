@@ -377,7 +377,7 @@ impl Connection {
         if let Some(headers) = headers {
             request = request.headers(headers);
         }
-        let violation = self.violations.wait_violation(|denied| denied == subject);
+        let violation = self.wait_denial(subject);
         let response = self.client.send_request(subject.to_owned(), request);
         let response = tokio::select! {
             response = self.transfers.wait_response(within, response) => response,

@@ -39,6 +39,22 @@ impl Connection {
         self.client().server_info().jetstream && self.own_domain().is_some()
     }
 
+    /// Returns the subject that a user has to be allowed for a request. A server maps the API of its own domain to `$JS.API`
+    /// before it checks the permissions.
+    pub(crate) fn permission_for(&self, subject: &str) -> String {
+        match subject.strip_prefix(self.api_prefix()) {
+            Some(call) if self.is_direct() => format!("$JS.API{call}"),
+            Some(_) | None => subject.to_owned(),
+        }
+    }
+
+    /// Waits until the server denies a request that is sent after this call.
+    pub(super) fn wait_denial(&self, subject: &str) -> impl Future<Output = RequestError> {
+        let is_own =
+            move |denied: &str| denied == subject || denied == self.permission_for(subject);
+        self.violations().wait_violation(is_own)
+    }
+
     /// Checks that an API call reaches the servers, and that their response returns. Waits for elections.
     pub(crate) async fn probe_call(&self, call: &str) -> Result<()> {
         let subject = self.api_subject(call);
@@ -101,6 +117,12 @@ impl Connection {
             pause_for(VIOLATION_DELAY).await;
             denied.extend(std::iter::from_fn(|| violations.try_recv().ok()));
         }
-        Ok(denied)
+        Ok(subjects
+            .into_iter()
+            .filter(|subject| {
+                denied.contains(*subject) || denied.contains(&self.permission_for(subject))
+            })
+            .cloned()
+            .collect())
     }
 }

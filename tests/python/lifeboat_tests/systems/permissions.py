@@ -29,7 +29,9 @@ async def start_with_backup(servers: RestrictedServers) -> Plain:
     return client
 
 
-async def paste_printed_permissions(servers: RestrictedServers) -> None:
+async def paste_printed_permissions(
+    servers: RestrictedServers, options: str = REPLACE
+) -> None:
     client = await start_with_backup(servers)
     saved = await read_account(client)
     await client.publish("ORDERS", 1)
@@ -39,7 +41,7 @@ async def paste_printed_permissions(servers: RestrictedServers) -> None:
     for permissions in ('permissions { publish: "orders" }', for_backups):
         await servers.paste(permissions)
         for source in ("stream b/ORDERS", "account b --dry-run"):
-            refused = await servers.expect(15, f"restore {source} {REPLACE}")
+            refused = await servers.expect(15, f"restore {source} {options}")
             assert "delete it first" not in refused.stdout + refused.stderr, refused
             (block,) = find_blocks(refused.stderr)
     assert await read_account(client) == old
@@ -48,7 +50,7 @@ async def paste_printed_permissions(servers: RestrictedServers) -> None:
     await servers.paste(block)
     log = servers.processes["n1"].log
     violations = log.read_text().count("Publish Violation")
-    await servers.expect(0, f"restore account b {REPLACE}")
+    await servers.expect(0, f"restore account b {options}")
     assert await read_account(client) == saved
     assert log.read_text().count("Publish Violation") == violations, log.read_text()
 
@@ -61,6 +63,12 @@ async def printed_permissions_suffice(path: Path) -> None:
 async def printed_permissions_suffice_on_three_nodes(path: Path) -> None:
     async with RestrictedServers(path, nodes=3) as servers:
         await paste_printed_permissions(servers)
+
+
+async def printed_permissions_suffice_in_the_servers_own_domain(path: Path) -> None:
+    async with RestrictedServers(path) as servers:
+        servers.jetstream = {"domain": "east"}
+        await paste_printed_permissions(servers, f"{REPLACE} --js-domain east")
 
 
 async def named_subject_of_chunks_is_the_one_to_allow(path: Path) -> None:

@@ -55,7 +55,9 @@ impl MissingPermissions {
     /// Returns `None` if nothing is denied.
     pub(super) fn of(connection: &Connection, denied: BTreeSet<String>) -> Option<Self> {
         let inboxes = connection.inbox_pattern();
-        let mut publish = API_CALLS.map(|call| connection.api_subject(call)).to_vec();
+        let mut publish = API_CALLS
+            .map(|call| connection.permission_for(&connection.api_subject(call)))
+            .to_vec();
         publish.extend(OTHER_SUBJECTS.map(String::from));
         // Restores find each other through their inboxes.
         publish.push(inboxes.clone());

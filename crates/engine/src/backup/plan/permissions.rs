@@ -94,7 +94,9 @@ fn required_subjects(
         let requests = ["CREATE", "INFO", "DELETE"];
         calls.extend(requests.map(|call| format!("STREAM.{call}.{placeholder}")));
     }
-    let calls = calls.iter().map(|call| connection.api_subject(call));
+    let calls = calls
+        .iter()
+        .map(|call| connection.permission_for(&connection.api_subject(call)));
     let acknowledgements = format!("$JS.SNAPSHOT.ACK.{stream}.*.*.*");
     calls
         .chain([chunk_subjects(stream), acknowledgements])
