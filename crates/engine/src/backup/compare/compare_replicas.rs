@@ -20,6 +20,8 @@ use lifeboat_archive::{ReadCallback, Sequences, VisitStop};
 
 /// How long the followers may take to become current.
 const CURRENT_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a follower may stay silent while clients wait for the stream.
+const SILENT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the followers must stay current.
 const CURRENT_FOR: Duration = Duration::from_secs(2);
 /// The number of operations that a follower may be behind, because clients may publish meanwhile.
@@ -49,12 +51,36 @@ pub(crate) struct Comparison {
     pub(crate) missing_limit: Option<String>,
 }
 
+/// Whether clients can publish to a restored stream during its comparison.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Publishers {
+    Admitted,
+    Blocked,
+}
+
+/// Returns the followers that are offline, or from which the leader has never heard.
+fn silent_followers(info: &StreamInfo) -> Vec<&str> {
+    let followers = info.cluster.iter().flat_map(|group| &group.replicas);
+    followers
+        .filter(|follower| follower.offline || follower.last_seen().is_none())
+        .map(|follower| follower.name.as_str())
+        .collect()
+}
+
 impl RestoreJob<'_> {
     /// Compares a restored stream with its backup, on every replica or only on the leader.
-    pub(crate) async fn compare_replicas(&self) -> Result<Comparison> {
+    pub(crate) async fn compare_replicas(&self, publishers: Publishers) -> Result<Comparison> {
         let stream = &self.plan.stream;
         let mut comparison = Comparison::default();
-        let info = self.wait_until_current().await?;
+        let info = self.wait_until_current(publishers).await?;
+        let silent = silent_followers(&info).join(", ");
+        if !silent.is_empty() {
+            self.compare_leader().await?;
+            let reason = format!(
+                "only its leader was compared, because there is no response from {silent}; run `lifeboat triage`"
+            );
+            return Err(BackupError::comparison_incomplete(stream, &reason));
+        }
         let leader = info.leader();
         let is_standalone = leader.is_none();
         let mut remaining: BTreeSet<String> = [leader.unwrap_or_default().to_owned()].into();
@@ -117,8 +143,9 @@ impl RestoreJob<'_> {
 
     /// Waits until the leader has reported every follower as current for a while. Right after a restore it does so
     /// too early. If it stepped down then, followers would wait for its data ("catchup stalled") and give up only
-    /// after 15 s.
-    async fn wait_until_current(&self) -> Result<StreamInfo> {
+    /// after 15 s. While publishers are blocked, a silent follower is not awaited for long.
+    async fn wait_until_current(&self, publishers: Publishers) -> Result<StreamInfo> {
+        let began = Instant::now();
         let stream = &self.plan.stream;
         let current_since = Mutex::new(None::<Instant>);
         let current = until(CURRENT_TIMEOUT, || async {
@@ -133,13 +160,25 @@ impl RestoreJob<'_> {
             let Some(group) = &info.cluster else {
                 return Probe::Ready(info);
             };
-            let mut replicas = group.replicas.iter();
+            let is_overdue = publishers == Publishers::Blocked && began.elapsed() >= SILENT_TIMEOUT;
+            let excused = if is_overdue {
+                silent_followers(&info)
+            } else {
+                Vec::new()
+            };
+            let mut replicas = group
+                .replicas
+                .iter()
+                .filter(|replica| !excused.contains(&replica.name.as_str()));
             let lagging = replicas.find(|replica| replica.offline || replica.is_behind(MAX_LAG));
             if info.leader().is_none() {
                 return not_current(String::from("the stream has no leader"));
             }
             if let Some(replica) = lagging {
-                return not_current(format!("{replica:?}"));
+                return not_current(format!(
+                    "the replica on {} is offline or behind",
+                    replica.name
+                ));
             }
             let since = *lock(&current_since).get_or_insert_with(Instant::now);
             if group.replicas.is_empty() || since.elapsed() >= CURRENT_FOR {

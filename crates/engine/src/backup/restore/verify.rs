@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use super::staged_config::{Marker, activate};
-use crate::backup::compare::compare_replicas::Comparison;
+use crate::backup::compare::compare_replicas::{Comparison, Publishers};
 use crate::backup::error::Result;
 use crate::backup::plan::restore_plan::Action;
 use crate::backup::plan::upload_form::SizeLimit;
@@ -15,7 +15,8 @@ impl RestoreJob<'_> {
     /// Compares the restored stream with the backup and gives it its planned configuration.
     pub(super) async fn verify(&self, guard: Option<&SubjectGuard<'_>>) -> Result<Comparison> {
         let (stream, restored_at) = (&self.plan.stream, Instant::now());
-        let comparison = self.compare_replicas().await;
+        let publishers = guard.map_or(Publishers::Admitted, |_| Publishers::Blocked);
+        let comparison = self.compare_replicas(publishers).await;
         let comparison = comparison.map_err(|error| error.during_comparison(stream));
         if matches!(&comparison, Err(error) if !error.is_comparison_incomplete()) {
             return comparison;
