@@ -142,7 +142,7 @@ pub(super) async fn finish_stream_plan(
         plan.note_forgotten_ids(target, backup).await?;
     }
     if plan.action == Action::Replace {
-        plan.check_replacement(target).await;
+        plan.check_replacement(target, backup).await;
         plan.find_later_messages(&target.connection, backup).await;
     }
     debug!(

@@ -17,7 +17,9 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::save::backup_stream::back_up_stream;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
-use lifeboat_archive::offline::{AccountFiles, Staging, mark_replaced, set_saved_config};
+use lifeboat_archive::offline::{
+    AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
+};
 
 /// Number of attempts to restore the backup if another client keeps creating the stream.
 const MAX_ATTEMPTS: u32 = 5;
@@ -246,7 +248,7 @@ fn is_recorded_account(directory: &Path) -> bool {
 }
 
 /// Returns an unused path next to a backup, named after the stream and the current time. The path is never inside
-/// the backup of an account, where it would count as one of its streams.
+/// the backup of an account or a system, where it would count as a part of that backup, and be deleted with it.
 pub(crate) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
     let format = format_description!("[year][month][day]-[hour][minute][second]");
     let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
@@ -255,6 +257,10 @@ pub(crate) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
         Some(account) if is_recorded_account(account) => account,
         Some(_) | None => backup,
     };
+    let system = neighbor
+        .parent()
+        .filter(|parent| parent.file_name().is_some() && SystemFiles::open(parent).is_ok());
+    let neighbor = system.unwrap_or(neighbor);
     // Two replacements may happen within a second.
     let numbered = (2..).map(|number| format!("{name}-{number}"));
     let mut names = [name.clone()].into_iter().chain(numbered);
