@@ -429,7 +429,17 @@ cases! {
 }
 
 cases! {
+    aftermath:
+    replacement_names_all_messages_of_a_recreated_stream,
+    #[ignore = "slow"]
+    killed_replacement_is_reported_until_it_is_repeated,
+    #[ignore = "slow"]
+    replacement_on_three_nodes_ends_while_one_is_down,
+}
+
+cases! {
     permissions:
+    printed_permissions_suffice_in_the_servers_own_domain,
     printed_permissions_suffice,
     #[ignore = "slow"]
     printed_permissions_suffice_on_three_nodes,

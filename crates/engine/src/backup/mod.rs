@@ -82,5 +82,5 @@ pub use save::changes::baseline::{Baseline, Continuity};
 #[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
-pub(crate) use subject_guard::withdrawn_subjects;
+pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
 pub use summary::{BackupSummary, RestoreSummary};

@@ -31,7 +31,7 @@ const TOO_MANY_STREAMS: u32 = 10027;
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the name of the placeholder for a stream.
-pub(super) fn placeholder_of(stream: &str) -> String {
+pub(crate) fn placeholder_of(stream: &str) -> String {
     format!("{PLACEHOLDER_PREFIX}{stream}")
 }
 

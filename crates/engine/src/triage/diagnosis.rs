@@ -27,10 +27,10 @@ use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::Difference;
-use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker};
+use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, placeholder_of, withdrawn_subjects};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, Quorum, SeenStream, Store};
-use lifeboat_archive::model::{NameFilter, count};
+use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
     let mut keys = BTreeSet::from_iter(
@@ -45,6 +45,11 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
     for (id, names) in &situation.listed {
         keys.extend(names.iter().map(|name| StreamKey::new(id, name)));
     }
+    // A replacement can have been killed after it deleted its stream.
+    keys.extend(situation.last.streams.keys().filter_map(|key| {
+        let replaced = key.name.strip_prefix(PLACEHOLDER_PREFIX)?;
+        Some(StreamKey::new(&key.account, replaced))
+    }));
     keys.retain(|key| {
         NameFilter::default().matches(&key.name) && !key.name.starts_with(PLACEMENT_PROBE_PREFIX)
     });
@@ -100,6 +105,12 @@ impl Stream<'_> {
                 format!("its account {fault}, which removes no data; delete nothing"),
             );
         }
+        if self.is_being_replaced() {
+            return Finding::new(
+                Unknown,
+                "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
+            );
+        }
         let Some(seen) = situation.last.streams.get(key) else {
             return self.judge_unseen();
         };
@@ -134,6 +145,17 @@ impl Stream<'_> {
                     ),
                 )
             })
+    }
+
+    fn is_being_replaced(self) -> bool {
+        let streams = &self.situation.last.streams;
+        match streams.get(self.key) {
+            Some(seen) => withdrawn_subjects(&seen.info.config).is_some(),
+            None => streams.contains_key(&StreamKey::new(
+                &self.key.account,
+                &placeholder_of(&self.key.name),
+            )),
+        }
     }
 
     fn judge_room(self, seen: &SeenStream) -> Option<Finding> {

@@ -82,9 +82,9 @@ impl RestorePlan {
             && !is_marked
             && if_exists != IfExists::Replace
         {
-            self.notes.push(format!(
-                "a restore was killed while it replaced the existing stream, which therefore lacks its subjects \
-                 {subjects}; use --if-exists replace, or set them with `nats stream edit`"
+            self.missing.push(format!(
+                "a replacement of the existing stream is running or was killed, so the stream lacks its subjects {subjects}; \
+                 to finish a killed replacement, restore with --if-exists replace"
             ));
         }
         match find_owner(&target.connection, &info.config).await {
