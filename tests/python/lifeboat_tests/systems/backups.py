@@ -204,7 +204,7 @@ async def newer_and_foreign_jwts_are_not_replaced(path: Path) -> None:
 
 async def permissions_in_the_manual_suffice(path: Path) -> None:
     manual = ROOT / "docs/reference/connections.md"
-    _, of_account, of_system = manual.read_text().split("```text")
+    _, of_account, _of_restores, of_system = manual.read_text().split("```text")
     async with Servers(path, has_operator=True) as servers:
         await fill(servers)
         for name, key in servers.keys.items():
