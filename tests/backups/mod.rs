@@ -1,6 +1,7 @@
 //! Tests of backups and restores with real servers.
 
 mod account;
+mod account_loading;
 mod archives;
 mod atomic;
 mod audit;
