@@ -5,6 +5,7 @@
 //! the end. One flipped bit in a frame's type would then silently drop its data. Servers write only data frames
 //! after the stream identifier, so this reader reports anything else as a defect.
 
+use std::borrow::Cow;
 use std::io::{self, Read};
 
 use super::super::defect::{Defect, DefectKind};
@@ -15,7 +16,7 @@ pub(super) const IDENTIFIER: u8 = 0xff;
 const NAMES: [&[u8]; 2] = [b"S2sTwO", b"sNaPpY"];
 pub(super) const COMPRESSED: u8 = 0;
 pub(super) const UNCOMPRESSED: u8 = 1;
-const HEADER_BYTES: u64 = 4;
+const HEADER_BYTES: usize = 4;
 pub(super) const CRC_BYTES: usize = 4;
 /// Maximum size of a frame's decoded data according to the S2 format.
 pub(super) const MAX_DATA_BYTES: usize = 4 << 20;
@@ -32,7 +33,6 @@ pub(super) struct Frames<R> {
     verify: bool,
     pub(super) number: u64,
     pub(super) offset: u64,
-    content: Vec<u8>,
 }
 
 impl<R: Read> Frames<R> {
@@ -42,7 +42,6 @@ impl<R: Read> Frames<R> {
             verify,
             number: 0,
             offset: 0,
-            content: Vec::new(),
         }
     }
 
@@ -59,43 +58,46 @@ impl<R: Read> Frames<R> {
     }
 
     fn next_frame(&mut self) -> io::Result<Option<Chunk>> {
-        let mut content = std::mem::take(&mut self.content);
-        self.read_into(&mut content, HEADER_BYTES)?;
-        let (kind, length) = match content[..] {
+        let (kind, length) = match self.read(HEADER_BYTES)?[..] {
             [] => return Ok(None),
-            [kind, a, b, c] => (kind, u64::from(u32::from_le_bytes([a, b, c, 0]))),
+            [kind, a, b, c] => (kind, u32::from_le_bytes([a, b, c, 0]) as usize),
             _ => return Ok(Some(self.truncated("truncated inside the frame header"))),
         };
-        self.read_into(&mut content, length)?;
-        let chunk = if (content.len() as u64) < length {
+        // The data has its own buffer, which becomes the chunk if it is not compressed.
+        let crc = self.read(length.min(CRC_BYTES))?;
+        let data = self.read(length.saturating_sub(CRC_BYTES))?;
+        let chunk = if crc.len() + data.len() < length {
             self.truncated("truncated inside the frame")
         } else {
-            self.decode(kind, &content)
+            self.decode(kind, &crc, data)
         };
-        self.content = content;
-        self.offset += HEADER_BYTES + length;
+        self.offset += (HEADER_BYTES + length) as u64;
         self.number += 1;
         Ok(Some(chunk))
     }
 
-    /// Replaces the buffer's content with the next `count` bytes, or fewer at the end.
-    fn read_into(&mut self, buffer: &mut Vec<u8>, count: u64) -> io::Result<()> {
-        buffer.clear();
-        self.input.by_ref().take(count).read_to_end(buffer)?;
-        Ok(())
+    /// Returns the next `count` bytes, or fewer at the end.
+    fn read(&mut self, count: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(count.min(MAX_DATA_BYTES));
+        self.input
+            .by_ref()
+            .take(count as u64)
+            .read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
-    fn decode(&self, kind: u8, content: &[u8]) -> Chunk {
+    /// `crc` has the first bytes of the frame's content, and `data` the rest.
+    fn decode(&self, kind: u8, crc: &[u8], data: Vec<u8>) -> Chunk {
         let mut chunk = Chunk::default();
         let mut report = |kind, detail: &str| chunk.defects.push(self.defect(kind, detail));
         if self.number == 0 && kind != IDENTIFIER {
             let detail = "the first frame is not an S2 stream identifier";
             report(DefectKind::Frame, detail);
         }
-        match (kind, content.split_at_checked(CRC_BYTES)) {
-            (IDENTIFIER, _) if NAMES.contains(&content) => {}
-            (COMPRESSED | UNCOMPRESSED, Some((crc, data))) => {
-                let decoded = decode_data(kind, data);
+        match kind {
+            IDENTIFIER if NAMES.contains(&[crc, &data].concat().as_slice()) => {}
+            COMPRESSED | UNCOMPRESSED if crc.len() == CRC_BYTES => {
+                let decoded = decode_data(kind, data.into());
                 match &decoded {
                     Ok(bytes) if self.verify && checksum(bytes).to_le_bytes() != crc => {
                         let detail = "the checksum (CRC-32C) does not match";
@@ -107,7 +109,8 @@ impl<R: Read> Frames<R> {
                 chunk.bytes = decoded.unwrap_or_else(|zeros| zeros);
             }
             _ => {
-                let detail = format!("unexpected type {kind:#04x} of {} bytes", content.len());
+                let length = crc.len() + data.len();
+                let detail = format!("unexpected type {kind:#04x} of {length} bytes");
                 report(DefectKind::Frame, &detail);
             }
         }
@@ -117,17 +120,17 @@ impl<R: Read> Frames<R> {
 
 /// Decodes the data of a frame. If this fails but the decoded size is known, the error contains that many zeros,
 /// so that the following content keeps its position.
-pub(super) fn decode_data(kind: u8, data: &[u8]) -> Result<Vec<u8>, Vec<u8>> {
+pub(super) fn decode_data(kind: u8, data: Cow<'_, [u8]>) -> Result<Vec<u8>, Vec<u8>> {
     let length = match kind {
         UNCOMPRESSED => data.len(),
-        _ => minlz::s2::decode_len(data).map_or(usize::MAX, |(length, _)| length),
+        _ => minlz::s2::decode_len(&data).map_or(usize::MAX, |(length, _)| length),
     };
     if length > MAX_DATA_BYTES {
         Err(Vec::new())
     } else if kind == UNCOMPRESSED {
-        Ok(data.to_vec())
+        Ok(data.into_owned())
     } else {
-        minlz::s2::decode(data).map_err(|_| vec![0; length])
+        minlz::s2::decode(&data).map_err(|_| vec![0; length])
     }
 }
 

@@ -7,6 +7,7 @@ mod resync;
 mod write;
 
 use std::io::{self, BufReader, Read};
+use std::ops::Range;
 
 use serde::Serialize;
 
@@ -21,7 +22,8 @@ pub(super) use write::FrameWriter;
 
 /// Starting a thread would take longer than decoding an archive that is smaller than this.
 const SMALL_ARCHIVE_BYTES: u64 = 128 << 10;
-const READ_BUFFER_BYTES: usize = 256 << 10;
+/// Larger reads bypass the buffer, so most of a frame is not copied through it.
+const READ_BUFFER_BYTES: usize = 32 << 10;
 /// The bytes that identify a file, up to the end of `ustar` in a tar.
 const HEAD_BYTES: usize = 262;
 
@@ -65,6 +67,14 @@ struct Chunk {
 }
 
 type Chunks = Box<dyn Iterator<Item = io::Result<Chunk>> + Send>;
+
+/// Content that a [`Decoder`] has just consumed. It is valid until the decoder reads again.
+pub(super) enum Span {
+    /// A part of the decoder's buffer.
+    Buffered(Range<usize>),
+    /// Content from several chunks.
+    Copied(Vec<u8>),
+}
 
 /// Reads the decoded content of an archive.
 ///
@@ -235,6 +245,25 @@ impl Decoder {
 
     pub(super) fn consume(&mut self, count: usize) {
         self.consumed = self.buffer.len().min(self.consumed + count);
+    }
+
+    /// Consumes the next `count` bytes, without a copy if they are in one chunk. Returns `None` if the content ends before.
+    pub(super) fn read_span(&mut self, count: usize) -> Result<Option<Span>> {
+        let start = self.consumed;
+        if count <= self.buffer.len() - start {
+            self.consumed += count;
+            return Ok(Some(Span::Buffered(start..self.consumed)));
+        }
+        let mut bytes = Vec::new();
+        self.read_into(&mut bytes, count as u64)?;
+        Ok((bytes.len() == count).then_some(Span::Copied(bytes)))
+    }
+
+    pub(super) fn content_of<'a>(&'a self, span: &'a Span) -> &'a [u8] {
+        match span {
+            Span::Buffered(range) => &self.buffer[range.clone()],
+            Span::Copied(bytes) => bytes,
+        }
     }
 
     /// Appends the next `count` bytes, or fewer at the end, and returns how many. The buffer grows only with bytes

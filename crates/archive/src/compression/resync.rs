@@ -137,7 +137,7 @@ impl<R: Read> IntactFrames<R> {
         let holds = |data: &[u8]| checksum(data).to_le_bytes() == crc;
         Ok(match header.kind {
             UNCOMPRESSED => holds(data).then(|| data.to_vec()),
-            _ => decode_data(header.kind, data)
+            _ => decode_data(header.kind, data.into())
                 .ok()
                 .filter(|data| holds(data)),
         })
@@ -213,7 +213,7 @@ impl<R: Read> IntactFrames<R> {
             return self.search(Some(header));
         }
         let data = &self.get(0, header.size)?[HEADER_BYTES + CRC_BYTES..];
-        let bytes = decode_data(header.kind, data).unwrap_or_else(|_| data.to_vec());
+        let bytes = decode_data(header.kind, data.into()).unwrap_or_else(|_| data.to_vec());
         Ok((damaged(bytes), header.size))
     }
 

@@ -11,7 +11,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::super::compression::Decoder;
+use super::super::compression::{Decoder, Span};
 use super::super::cursor::{Cursor, put_uvarint, put_varint};
 use super::super::defect::DefectKind;
 use super::super::error::{ArchiveError, Result};
@@ -62,29 +62,41 @@ fn truncated() -> ArchiveError {
     damaged(DefectKind::Truncated, "truncated inside an entry")
 }
 
-/// Reads the next entry into the buffer. Returns `None` for the closing entry, whose fields are all zero.
-pub(super) fn read<'a>(input: &mut Decoder, content: &'a mut Vec<u8>) -> Result<Option<Entry<'a>>> {
+/// An entry whose content is still in the decoder.
+pub(super) struct EntrySpan {
+    header: EntryHeader,
+    content: Span,
+}
+
+/// Reads the next entry. Returns `None` for the closing entry, whose fields are all zero.
+pub(super) fn read(input: &mut Decoder) -> Result<Option<EntrySpan>> {
     let header = EntryHeader::read(input)?;
     if header == EntryHeader::default() {
         return Ok(None);
     }
-    content.clear();
     let length = header.name_length + header.header_length + header.payload_length;
-    input.read_into(content, length)?;
-    let mut rest = Cursor::new(content);
-    let mut part = |length| {
-        let length = usize::try_from(length).ok();
-        length
-            .and_then(|length| rest.bytes(length))
-            .ok_or_else(truncated)
-    };
-    Ok(Some(Entry {
-        time_ns: header.time_ns,
-        sequence: header.sequence,
-        name: part(header.name_length)?,
-        headers: part(header.header_length)?,
-        payload: part(header.payload_length)?,
-    }))
+    let content = input.read_span(to_size(length))?.ok_or_else(truncated)?;
+    Ok(Some(EntrySpan { header, content }))
+}
+
+/// Converts a length of a header that is not [too large](EntryHeader::is_too_large).
+fn to_size(length: u64) -> usize {
+    usize::try_from(length).unwrap_or(usize::MAX)
+}
+
+impl EntrySpan {
+    pub(super) fn entry<'a>(&'a self, input: &'a Decoder) -> Entry<'a> {
+        let content = input.content_of(&self.content);
+        let (name, rest) = content.split_at(to_size(self.header.name_length));
+        let (headers, payload) = rest.split_at(to_size(self.header.header_length));
+        Entry {
+            time_ns: self.header.time_ns,
+            sequence: self.header.sequence,
+            name,
+            headers,
+            payload,
+        }
+    }
 }
 
 impl EntryHeader {

@@ -21,12 +21,11 @@ pub(crate) fn walk(input: &mut Decoder, resyncs: bool, visitor: &mut Visitor<'_>
         entries: 0,
         consumer_memory: ConsumerMemory::default(),
     };
-    let mut content = Vec::new();
     loop {
-        let read = entry::read(input, &mut content);
+        let read = entry::read(input);
         walk.report_all(input.take_defects())?;
         match read {
-            Ok(Some(entry)) => walk.entry(&entry)?,
+            Ok(Some(span)) => walk.entry(&span.entry(input))?,
             Ok(None) => return walk.end(input),
             Err(ArchiveError::Damaged(defect)) if resyncs => {
                 walk.report(defect)?;
