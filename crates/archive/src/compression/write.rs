@@ -5,11 +5,15 @@ use std::io::{self, Write};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
-use super::frames::checksum;
+use super::frames::{COMPRESSED, UNCOMPRESSED, checksum};
 
 /// Size of a frame's data. Servers read up to 4 MiB.
 const FRAME_BYTES: usize = 1 << 20;
 const FRAMES_AHEAD: usize = 4;
+/// Compression is worth its time if it saves one in this many bytes.
+const MIN_SAVING: usize = 32;
+/// The most frames in a row that are stored without an attempt to compress them.
+const MAX_SKIPPED_FRAMES: usize = 8;
 const IDENTIFIER: &[u8] = b"\xff\x06\0\0S2sTwO";
 
 pub(crate) struct FrameWriter<W> {
@@ -24,8 +28,9 @@ impl<W: Write + Send + 'static> FrameWriter<W> {
         let (sender, frames) = sync_channel::<Vec<u8>>(FRAMES_AHEAD);
         let compress = move || {
             output.write_all(IDENTIFIER)?;
+            let mut compressor = Compressor::default();
             while let Ok(data) = frames.recv() {
-                write_frame(&mut output, &data)?;
+                write_frame(&mut output, &data, compressor.compress(&data).as_deref())?;
             }
             output.flush()?;
             Ok(output)
@@ -69,12 +74,36 @@ impl<W> FrameWriter<W> {
     }
 }
 
-fn write_frame(output: &mut impl Write, data: &[u8]) -> io::Result<()> {
-    let compressed = minlz::s2::encode(data);
-    let (kind, content) = if compressed.len() < data.len() {
-        (0, &compressed[..])
-    } else {
-        (1, data)
+/// Compresses frames. It tries fewer of them while they do not shrink, as with encrypted or compressed payloads.
+#[derive(Default)]
+struct Compressor {
+    /// The number of attempts in a row that saved too little.
+    failures: usize,
+    frames_to_skip: usize,
+}
+
+impl Compressor {
+    fn compress(&mut self, data: &[u8]) -> Option<Vec<u8>> {
+        if self.frames_to_skip > 0 {
+            self.frames_to_skip -= 1;
+            return None;
+        }
+        let compressed = minlz::s2::encode(data);
+        let saving = data.len().saturating_sub(compressed.len());
+        if saving < data.len() / MIN_SAVING {
+            self.frames_to_skip = self.failures.min(MAX_SKIPPED_FRAMES);
+            self.failures += 1;
+        } else {
+            self.failures = 0;
+        }
+        (saving > 0).then_some(compressed)
+    }
+}
+
+fn write_frame(output: &mut impl Write, data: &[u8], compressed: Option<&[u8]>) -> io::Result<()> {
+    let (kind, content) = match compressed {
+        Some(compressed) => (COMPRESSED, compressed),
+        None => (UNCOMPRESSED, data),
     };
     let length = u32::try_from(content.len() + 4).unwrap_or(u32::MAX);
     let [a, b, c, _] = length.to_le_bytes();
@@ -104,5 +133,25 @@ impl<W> Drop for FrameWriter<W> {
         // A writer that is dropped before `finish` belongs to a failed operation. Waiting for the thread ensures that
         // the file is closed.
         let _result = self.stop();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::decode_all;
+    use super::*;
+
+    #[test]
+    fn compression_resumes_after_random_data() {
+        const RANDOM_FRAMES: usize = 60;
+        let mut data = vec![0; (RANDOM_FRAMES + 30) * FRAME_BYTES];
+        fastrand::Rng::with_seed(1).fill(&mut data[..RANDOM_FRAMES * FRAME_BYTES]);
+        let mut writer = FrameWriter::start(Vec::new()).unwrap();
+        writer.write_all(&data).unwrap();
+        let frames = writer.finish().unwrap();
+
+        let skipped = frames.len() / FRAME_BYTES - RANDOM_FRAMES;
+        assert!((1..=MAX_SKIPPED_FRAMES).contains(&skipped), "{skipped}");
+        assert!(decode_all(&frames, data.len()).unwrap() == data);
     }
 }
