@@ -1,12 +1,13 @@
 //! Digests of files and of messages.
 
 use std::io::{self, BufReader, Write};
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
-// On processors without instructions for SHA-256, `ring` is twice as fast as `sha2`.
-use ring::digest::{Context, SHA256, digest};
+use ring::digest::{SHA256, digest};
 
+use super::hasher::Hasher;
 use crate::Message;
 use crate::files;
 
@@ -42,7 +43,8 @@ pub(super) fn sha256_of_file_while(
 /// Computes the SHA-256 of everything that is written through it, and counts the bytes.
 pub struct DigestWriter<W> {
     output: W,
-    hasher: Context,
+    /// The handle of a thread would take `UnwindSafe` from this public type.
+    hasher: AssertUnwindSafe<Hasher>,
     bytes: u64,
 }
 
@@ -51,21 +53,21 @@ impl<W: Write> DigestWriter<W> {
     pub fn new(output: W) -> Self {
         Self {
             output,
-            hasher: Context::new(&SHA256),
+            hasher: AssertUnwindSafe::default(),
             bytes: 0,
         }
     }
 
     /// Returns the output, the SHA-256 in hexadecimal and the number of bytes written.
     pub fn finish(self) -> (W, String, u64) {
-        (self.output, hex::encode(self.hasher.finish()), self.bytes)
+        (self.output, hex::encode(self.hasher.0.finish()), self.bytes)
     }
 }
 
 impl<W: Write> Write for DigestWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.output.write(bytes)?;
-        self.hasher.update(&bytes[..count]);
+        self.hasher.update(&bytes[..count])?;
         self.bytes += count as u64;
         Ok(count)
     }

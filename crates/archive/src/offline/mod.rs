@@ -15,6 +15,7 @@ mod document;
 mod durability;
 mod error;
 mod extract;
+mod hasher;
 mod info;
 mod manifest;
 mod messages;
@@ -30,6 +31,7 @@ mod source_resumption;
 mod staging;
 mod store_check;
 mod store_in_use;
+mod syncing_file;
 mod system;
 mod system_files;
 mod verify;
@@ -64,6 +66,7 @@ pub use source_resumption::SourceResumption;
 pub use staging::{
     RenamedStaging, Staging, SyncedStaging, commit_directory, remove_unfinished, resumable_path,
 };
+pub use syncing_file::SyncingFile;
 pub use system::{AccountEntry, ImportedStream, LoginSource, SystemRecord};
 pub use system_files::{SystemFiles, SystemReport, verify_system};
 pub use verify::{ArchiveSummary, VerifyReport, VerifyResult, verify};
