@@ -17,7 +17,16 @@ impl Scratch {
     /// # Errors
     /// If the directory can't be written.
     pub fn create_in(directory: &Path) -> Result<Self> {
-        let staging = Staging::create_scratch(directory)?;
+        Self::restrict(Staging::create_scratch(directory)?)
+    }
+
+    /// Creates one for the backups that this crate receives, unpacks or exports: see [`Staging::create_hashed_scratch`].
+    #[doc(hidden)]
+    pub fn for_hashed_backups(directory: &Path) -> Result<Self> {
+        Self::restrict(Staging::create_hashed_scratch(directory)?)
+    }
+
+    fn restrict(staging: Staging) -> Result<Self> {
         let restricted = fs::set_permissions(staging.path(), Permissions::from_mode(0o700));
         restricted.map_err(RepositoryError::io("creating", staging.path()))?;
         Ok(Self(staging))

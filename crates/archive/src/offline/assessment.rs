@@ -9,6 +9,7 @@ use super::consumers::resolve_consumers;
 use super::digest::{sha256, sha256_of_file_while};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
+use super::staging::is_hashed_by_writer;
 use crate::{
     ArchiveError, ArchiveFormat, Consumer, Defect, DefectKind, Defects, Level, METADATA_FILE,
     ReadCallback, Scan, Severity, StreamState,
@@ -72,7 +73,12 @@ pub fn assess(
     );
     let callback = Arc::clone(&handed_over);
     let check = move || callback.get().map_or(Ok(()), |on_read| on_read(0));
-    let hashing = (level >= Level::Checksums && backup.manifest.is_some())
+    let manifest = backup
+        .manifest
+        .as_ref()
+        .filter(|_| level >= Level::Checksums);
+    let recorded = manifest.map(|manifest| &manifest.archive_sha256);
+    let hashing = (recorded.is_some() && !is_hashed_by_writer(&path))
         .then(|| thread::spawn(move || sha256_of_file_while(&path, check)));
     let scan = archive.scan(level);
     // A scan can end early, so the callback has to be able to stop the hashing too.
@@ -85,11 +91,7 @@ pub fn assess(
             .unwrap_or_else(|_| Err(std::io::Error::other("the hashing thread panicked")))
             .map_err(OfflineError::io("reading", &backup.archive_path))
     });
-    let digest = digest.transpose()?;
-    let recorded = backup
-        .manifest
-        .as_ref()
-        .map(|manifest| &manifest.archive_sha256);
+    let digest = digest.transpose()?.or_else(|| recorded.cloned());
     // With damaged first bytes, no format is recognized.
     let is_unrecognized = backup.named_format.is_some()
         && matches!(scan, Err(ArchiveError::Unsupported { .. }))
@@ -107,7 +109,7 @@ pub fn assess(
         let defect = DefectKind::Frame.at("the archive", "its first bytes are damaged");
         assessment.defects.push(defect);
     }
-    if let (Some(digest), Some(manifest)) = (digest, &backup.manifest) {
+    if let (Some(digest), Some(manifest)) = (digest, manifest) {
         // Wrong digests come first, because they explain the other defects.
         let mut defects = compare_digests(backup, manifest, &digest);
         assessment.sealed &= defects.total() == 0;

@@ -20,6 +20,9 @@ use super::error::{OfflineError, Result};
 use crate::files;
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
 
+/// Precedes [`SCRATCH_SUFFIX`] in the names from [`Staging::create_hashed_scratch`].
+const HASHED_MARK: &str = ".hashed";
+
 /// The unfinished directories of this process.
 static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
@@ -78,6 +81,14 @@ impl Staging {
     pub fn create_scratch(parent: &Path) -> Result<Self> {
         fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
         Self::create_with_suffix(parent, parent, SCRATCH_SUFFIX)
+    }
+
+    /// Like [`Staging::create_scratch`], for backups whose bytes the caller hashes while it writes them. This process does not
+    /// compute the SHA-256 of their archives again. It still checks each frame and each record.
+    #[doc(hidden)]
+    pub fn create_hashed_scratch(parent: &Path) -> Result<Self> {
+        fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
+        Self::create_with_suffix(parent, parent, &format!("{HASHED_MARK}{SCRATCH_SUFFIX}"))
     }
 
     /// Creates an unfinished directory for `target` inside `parent`, which must be on the same file system.
@@ -218,6 +229,17 @@ pub fn remove_unfinished() {
     for path in change_unfinished(std::mem::take) {
         let _removed = fs::remove_dir_all(path);
     }
+}
+
+/// Whether a path is in a [hashed scratch directory](Staging::create_hashed_scratch) of this process.
+pub(super) fn is_hashed_by_writer(path: &Path) -> bool {
+    let suffix = format!("{HASHED_MARK}{SCRATCH_SUFFIX}");
+    let is_hashed = |directory: &PathBuf| directory.to_string_lossy().ends_with(&suffix);
+    change_unfinished(|directories| {
+        directories
+            .iter()
+            .any(|directory| path.starts_with(directory) && is_hashed(directory))
+    })
 }
 
 /// Returns `false` if the directory was removed by [`remove_unfinished`].
@@ -377,5 +399,18 @@ mod tests {
             "may be in use"
         );
         assert!(path(".lifeboat-partial-account").exists(), "can be resumed");
+    }
+
+    #[test]
+    fn only_a_living_hashed_scratch_directory_is_trusted() {
+        let parent = tempfile::tempdir().unwrap();
+        let plain = Staging::create_scratch(parent.path()).unwrap();
+        let hashed = Staging::create_hashed_scratch(parent.path()).unwrap();
+        let archive = hashed.path().join("ORDERS/stream.tar.s2");
+        assert!(is_hashed_by_writer(&archive));
+        assert!(!is_hashed_by_writer(&plain.path().join("stream.tar.s2")));
+        assert!(!is_hashed_by_writer(&parent.path().join("stream.tar.s2")));
+        drop(hashed);
+        assert!(!is_hashed_by_writer(&archive));
     }
 }
