@@ -6,6 +6,7 @@ mod context;
 mod credentials;
 mod faults;
 mod incidents;
+mod large_parts;
 mod lookalikes;
 mod needs_s3;
 mod outages;

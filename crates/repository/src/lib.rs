@@ -19,6 +19,7 @@ mod hold;
 mod incident;
 mod keys;
 mod location;
+mod packed_part;
 mod part;
 mod point;
 mod prune;

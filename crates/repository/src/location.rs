@@ -37,19 +37,24 @@ pub fn is_bucket(location: &str) -> bool {
         .any(|scheme| location.starts_with(scheme))
 }
 
+/// Returns the directory that a location names, unless it is meant as a bucket.
+pub(crate) fn directory_at(location: &str) -> Option<&Path> {
+    match location.split_once("://") {
+        Some(("file", path)) => Some(Path::new(path)),
+        None if !is_bucket(location) => Some(Path::new(location)),
+        Some(_) | None => None,
+    }
+}
+
 /// Opens a store without a request. Credentials come from the environment. A missing directory is created if `creates` is set.
 pub(crate) fn open(location: &str, creates: bool, tuning: Tuning) -> Result<Arc<dyn ObjectStore>> {
-    let Some((scheme, rest)) = location.split_once("://") else {
-        if is_bucket(location) {
-            let reason =
-                format!("{location}: a bucket needs two slashes, such as s3://backups/nats");
-            return Err(RepositoryError::InvalidInput(reason));
-        }
-        return open_directory(Path::new(location), creates);
-    };
-    if scheme == "file" {
-        return open_directory(Path::new(rest), creates);
+    if let Some(directory) = directory_at(location) {
+        return open_directory(directory, creates);
     }
+    let Some((scheme, rest)) = location.split_once("://") else {
+        let reason = format!("{location}: a bucket needs two slashes, such as s3://backups/nats");
+        return Err(RepositoryError::InvalidInput(reason));
+    };
     // The location is printed, so it must not have secrets.
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
     if bucket.contains(['@', ':']) || rest.contains('?') {

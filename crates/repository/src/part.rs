@@ -1,18 +1,17 @@
 //! A part: the backup of what one point adds to one stream, as a tar that may be encrypted. Its name has its point, the range
 //! of its messages and its digest, so that one list finds all parts of a stream.
 
-use std::fs::{self, File};
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, Write as _};
 use std::path::Path;
 
 use crate::error::{RepositoryError, Result, run_blocking};
 use crate::keys::Recipients;
+use crate::packed_part::PackedPart;
 use crate::store::{Store, chunks_of};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::{DigestWriter, sha256};
 
 pub(crate) const DATA: &str = "data";
-pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
 /// What the name of a part says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,14 +71,14 @@ pub(crate) async fn upload(
     (backup, added): (&Path, &Sequences),
     recipients: &Recipients,
 ) -> Result<(String, u64)> {
-    // Names of streams have no dots.
-    let path = backup.with_file_name(format!("{}.tar", sha256(stream.as_bytes())));
-    let packed = (backup.to_owned(), path.clone(), recipients.clone());
-    let (digest, bytes) = run_blocking(move || {
-        let (backup, path, recipients) = packed;
-        pack(&backup, &path, &recipients).map_err(RepositoryError::io("writing", &path))
-    })
-    .await?;
+    let packing = {
+        let backup = backup.to_owned();
+        let store = store.clone();
+        let recipients = recipients.clone();
+        move || PackedPart::pack(&backup, &store, &recipients)
+    };
+    let part = run_blocking(packing).await?;
+    let digest = &part.content.sha256;
     let (first, last) = (added.min().unwrap_or(0), added.max().unwrap_or(0));
     let extension = if recipients.is_empty() {
         "tar"
@@ -90,38 +89,9 @@ pub(crate) async fn upload(
         "{}-{first}-{last}-{digest}.{extension}",
         prefix_of(stream, point)
     );
-    store.upload(&name, &path, bytes).await?;
-    fs::remove_file(&path).map_err(RepositoryError::io("removing", &path))?;
+    let bytes = part.content.bytes;
+    part.move_to(store, &name).await?;
     Ok((name, bytes))
-}
-
-fn pack(backup: &Path, target: &Path, recipients: &Recipients) -> io::Result<(String, u64)> {
-    let output = BufWriter::with_capacity(BUFFER_BYTES, File::create_new(target)?);
-    let mut output = DigestWriter::new(output);
-    if recipients.is_empty() {
-        write_tar(backup, &mut output)?;
-    } else {
-        let mut encrypted = recipients.encrypt(&mut output)?;
-        write_tar(backup, &mut encrypted)?;
-        encrypted.finish()?;
-    }
-    output.flush()?;
-    fs::remove_dir_all(backup)?;
-    let (_, digest, bytes) = output.finish();
-    Ok((digest, bytes))
-}
-
-fn write_tar(backup: &Path, output: &mut dyn Write) -> io::Result<()> {
-    let mut tar = tar::Builder::new(output);
-    for entry in fs::read_dir(backup)? {
-        let entry = entry?;
-        let (file, mut header) = (File::open(entry.path())?, tar::Header::new_ustar());
-        header.set_size(file.metadata()?.len());
-        header.set_mode(0o600);
-        let content = BufReader::with_capacity(BUFFER_BYTES, file);
-        tar.append_data(&mut header, entry.file_name(), content)?;
-    }
-    tar.finish()
 }
 
 /// Reads a part and compares it with its digest. Returns its size.

@@ -21,7 +21,7 @@ use crate::error::{RepositoryError, Result, credentials_advice, describe};
 /// The bytes of a request that reads. Several are in memory at once.
 const READ_BYTES: u64 = 2 << 20;
 /// The bytes of a request that writes. S3 needs at least 5 MiB for a part of an upload.
-const CHUNK_BYTES: u64 = 8 << 20;
+pub(crate) const CHUNK_BYTES: u64 = 8 << 20;
 /// The most parts of an upload to S3.
 const MAX_CHUNKS: u64 = 10_000;
 /// The largest document: a point of streams with many millions of gaps.
@@ -135,6 +135,16 @@ impl Store {
             return Ok(());
         }
         Err(RepositoryError::Conflict(name.to_owned()))
+    }
+
+    /// Gives an object another name. In a directory, that copies nothing, and syncs only the names.
+    pub(crate) async fn rename(&self, from: &str, to: &str) -> Result<()> {
+        let failed = self.begin("writing", to);
+        let objects = self.objects()?;
+        objects
+            .rename(&Key::from(from), &Key::from(to))
+            .await
+            .map_err(failed)
     }
 
     /// Uploads a file.
