@@ -208,7 +208,7 @@ async fn find_server(builder: &ClusterBuilder, runtime: Runtime) -> Result<Serve
         Some(request) => request.clone(),
         None => ServerRequest::from_env()?,
     };
-    tokio::task::spawn_blocking(move || request.locate())
+    lifeboat_wait::spawn_blocking(move || request.locate())
         .await
         .map_err(|error| io_error("locating the server binary")(error.into()))?
         .map_err(Error::from)

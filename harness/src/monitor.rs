@@ -264,7 +264,7 @@ impl Monitor {
                 .limit(MAX_BYTES)
                 .read_to_vec()
         };
-        let response = tokio::task::spawn_blocking(request).await;
+        let response = lifeboat_wait::spawn_blocking(request).await;
         let body = response.map_err(|error| self.error(endpoint, &error))?;
         body.map_err(|error| self.error(endpoint, &error))
     }

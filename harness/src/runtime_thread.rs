@@ -51,8 +51,7 @@ impl RuntimeThread {
         F: Future<Output = T> + Send + 'static,
         T: Send + 'static,
     {
-        self.handle
-            .spawn(future)
+        lifeboat_wait::spawn_on(&self.handle, future)
             .await
             .expect("a task on the runtime thread does not panic, and is cancelled only when the thread is dropped")
     }

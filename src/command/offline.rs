@@ -33,7 +33,7 @@ pub(super) async fn run_with_progress<T: Send + 'static>(
     progress.phase(phase, None);
     let is_interrupted = Arc::new(AtomicBool::new(false));
     let on_read = read_callback(Arc::clone(&progress), Arc::clone(&is_interrupted));
-    let mut thread = tokio::task::spawn_blocking(move || work(on_read));
+    let mut thread = lifeboat_wait::spawn_blocking(move || work(on_read));
     let result = tokio::select! {
         result = &mut thread => result,
         () = interruption() => {

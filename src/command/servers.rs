@@ -81,7 +81,7 @@ pub(super) async fn locate(request: ServerRequest) -> Result<ServerBinary, Failu
 async fn with_progress(
     find: impl FnOnce(&dyn Fn(u64, u64)) -> Result<ServerBinary, BinaryError> + Send + 'static,
 ) -> Result<ServerBinary, Failure> {
-    let found = tokio::task::spawn_blocking(move || {
+    let found = lifeboat_wait::spawn_blocking(move || {
         let bar = OnceCell::new();
         find(&|bytes, size| {
             let bar = bar.get_or_init(|| {

@@ -41,7 +41,7 @@ impl ShortTimerServers {
         let mut binaries = BTreeMap::new();
         for server in servers {
             let (original, path) = (server.clone(), directory.path().to_owned());
-            let copying = tokio::task::spawn_blocking(move || copy(&original, &path));
+            let copying = lifeboat_wait::spawn_blocking(move || copy(&original, &path));
             let copied = copying.await.ok().flatten();
             binaries.extend(copied.map(|copied| (server.version.clone(), copied)));
         }
@@ -105,7 +105,7 @@ mod tests {
     #[tokio::test]
     async fn copies_differ_only_in_their_timers() {
         let request = ServerRequest::from_env().unwrap();
-        let locating = tokio::task::spawn_blocking(move || request.locate());
+        let locating = lifeboat_wait::spawn_blocking(move || request.locate());
         let original = locating.await.unwrap().unwrap();
         let parent = tempfile::tempdir().unwrap();
         let directory = RunDirectory::create(parent.path(), "servers").unwrap();

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::BoxFuture;
+
 use crate::catalog::{Catalog, Moment};
 use crate::chain::{describe_stream, describe_streams};
 use crate::error::{RepositoryError, Result};
@@ -16,21 +18,31 @@ impl Catalog {
     /// # Errors
     /// [`RepositoryError::Refused`] after an incident. Other errors if there is no such point, or it is damaged.
     pub async fn choose(&self, moment: Option<Moment>, names: &NameFilter) -> Result<Point> {
-        let newest = self.numbers().max().unwrap_or(0);
-        let point = match moment {
-            None | Some(Moment::Latest) => self.point(newest).await?,
-            Some(Moment::Point(number)) => self.point(number).await?,
-            Some(Moment::Time(time)) => self.last_until(time).await?,
-            Some(Moment::LastGood) => self.last_good(names).await?,
-        };
-        let mut incidents = self.pruned.open_incidents(&point);
-        incidents.retain(|incident| {
-            moment.is_none() && incident.is_severe() && names.matches(&incident.stream)
-        });
-        match incidents.is_empty() {
-            true => Ok(point),
-            false => Err(refuse_newest(&incidents, None)),
-        }
+        self.choose_boxed(moment, names).await
+    }
+
+    fn choose_boxed<'a>(
+        &'a self,
+        moment: Option<Moment>,
+        names: &'a NameFilter,
+    ) -> BoxFuture<'a, Result<Point>> {
+        Box::pin(async move {
+            let newest = self.numbers().max().unwrap_or(0);
+            let point = match moment {
+                None | Some(Moment::Latest) => self.point(newest).await?,
+                Some(Moment::Point(number)) => self.point(number).await?,
+                Some(Moment::Time(time)) => self.last_until(time).await?,
+                Some(Moment::LastGood) => self.last_good(names).await?,
+            };
+            let mut incidents = self.pruned.open_incidents(&point);
+            incidents.retain(|incident| {
+                moment.is_none() && incident.is_severe() && names.matches(&incident.stream)
+            });
+            match incidents.is_empty() {
+                true => Ok(point),
+                false => Err(refuse_newest(&incidents, None)),
+            }
+        })
     }
 
     /// Returns the incident that [`Moment::LastGood`] undoes for each of these streams: the first severe one, or else the

@@ -110,7 +110,7 @@ pub(crate) fn unless_damaged<T>(result: Result<T>) -> Result<Result<T>> {
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let ended = tokio::task::spawn_blocking(work).await;
+    let ended = lifeboat_wait::spawn_blocking(work).await;
     ended.map_err(|error| BackupError::Io {
         what: String::from("processing a backup"),
         source: io::Error::other(error),

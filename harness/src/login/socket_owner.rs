@@ -13,7 +13,7 @@ const ESTABLISHED: &str = "01";
 /// Whether the socket with this local and remote address is known to belong to this user, or to root.
 pub(super) async fn is_own_socket(socket: Option<(SocketAddr, SocketAddr)>) -> bool {
     let Some(socket) = socket else { return false };
-    let owner = tokio::task::spawn_blocking(move || {
+    let owner = lifeboat_wait::spawn_blocking(move || {
         let mut tables = TABLES.iter().cycle().take(ATTEMPTS * TABLES.len());
         tables.find_map(|path| owner_in(BufReader::new(File::open(path).ok()?), socket))
     });

@@ -117,7 +117,7 @@ async fn read_replica(
         node.to_owned(),
         probes.to_vec(),
     );
-    let read = tokio::task::spawn_blocking(move || {
+    let read = lifeboat_wait::spawn_blocking(move || {
         let mut messages = 0;
         let defects = read_copy(&target, config, &keys, |message| {
             if !message.id.is_empty() || !probes.contains(&message.payload) {

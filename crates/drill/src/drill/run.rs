@@ -205,7 +205,7 @@ pub(super) async fn run_and_check(
 
 /// Checks a history in its own thread, so that the timing of parallel drills is not affected.
 async fn check_history(rules: Rules, path: PathBuf) -> Result<Checked, DrillError> {
-    let checking = tokio::task::spawn_blocking(move || check_file(&rules, &path));
+    let checking = lifeboat_wait::spawn_blocking(move || check_file(&rules, &path));
     match checking.await {
         Ok(checked) => Ok(checked?),
         Err(error) => {

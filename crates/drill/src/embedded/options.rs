@@ -84,7 +84,7 @@ impl Options {
             }
             let offline = self.offline.unwrap_or(request.offline);
             request.offline = offline;
-            let located = tokio::task::spawn_blocking(move || request.locate()).await;
+            let located = lifeboat_wait::spawn_blocking(move || request.locate()).await;
             let located = located.map_err(ErrorKind::Other.wrap())?;
             let binary = located.map_err(ErrorKind::ServerNotFound.wrap())?;
             Ok(Server { binary, offline })

@@ -74,7 +74,7 @@ impl DrillContext<'_> {
         let stream = manifest.stream.clone();
         if self.publisher(&stream).is_ok_and(Publisher::has_batches) {
             let directory = summary.directory.clone();
-            let read = tokio::task::spawn_blocking(move || batched_messages(&directory));
+            let read = lifeboat_wait::spawn_blocking(move || batched_messages(&directory));
             let (backup, messages) = (name.to_owned(), read.await.map_err(not_run)??);
             let what = ClientEvent::BackupRead { backup, messages };
             self.record(Event::Client { stream, what });

@@ -74,7 +74,7 @@ pub async fn find_server(version: &Version, offline: bool) -> Result<ServerBinar
         offline: from_env.offline || offline,
         ..from_env
     };
-    let located = tokio::task::spawn_blocking(move || request.locate()).await;
+    let located = lifeboat_wait::spawn_blocking(move || request.locate()).await;
     let located = located.map_err(|error| error.to_string())?;
     located.map_err(|error| error.to_string())
 }

@@ -38,7 +38,7 @@ pub(super) async fn restore_initial(
     listener.stage(&format!("restoring the backup of {name}"));
     let (history, owned) = (Arc::clone(&context.recorder.history), name.clone());
     let backup = PathBuf::from(path);
-    let recorded = tokio::task::spawn_blocking(move || record_content(&history, &owned, &backup));
+    let recorded = lifeboat_wait::spawn_blocking(move || record_content(&history, &owned, &backup));
     let recorded = recorded.await.map_err(|error| error.to_string());
     let last_number = recorded.flatten().map_err(failed)?;
     if let Ok(publisher) = context.publisher(name) {

@@ -86,7 +86,7 @@ async fn needed_payload(streams: &[StreamInput], settings: &RestoreTestSettings)
         {
             let measure =
                 move || (backup.archive).largest_message_above(MAX_PAYLOAD, &backup.scan.live);
-            if let Ok(Ok(largest)) = tokio::task::spawn_blocking(measure).await {
+            if let Ok(Ok(largest)) = lifeboat_wait::spawn_blocking(measure).await {
                 needed = needed.max(largest);
             }
         }

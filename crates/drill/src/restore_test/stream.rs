@@ -209,7 +209,7 @@ async fn check_unreadable(stream: &StreamInput, error: &BackupError) -> Check {
         return Check::inconclusive(name, error.to_string());
     }
     let path = stream.path.clone();
-    let verification = tokio::task::spawn_blocking(move || {
+    let verification = lifeboat_wait::spawn_blocking(move || {
         let report = verify(&BackupFiles::open(&path)?, Level::Content, None)?;
         let defects = report.defects.kept().iter();
         let damage = defects.filter(|defect| defect.is_damage());

@@ -65,7 +65,7 @@ impl Action for Extract {
             stopped: true,
         };
         let data = store.clone();
-        let extracting = tokio::task::spawn_blocking(move || {
+        let extracting = lifeboat_wait::spawn_blocking(move || {
             offline::extract(&BackupFiles::open(&path)?, &data, &options, None)
         });
         let extracted = extracting.await.map_err(not_run)?.map_err(failed)?;

@@ -77,7 +77,7 @@ impl Action for Salvage {
         }
         options.target = Some(context.artifacts.backup(&self.name));
         options.keys = store_keys(context.cluster_spec(), account);
-        let salvaging = tokio::task::spawn_blocking(move || offline::salvage(&options, None));
+        let salvaging = lifeboat_wait::spawn_blocking(move || offline::salvage(&options, None));
         let report = salvaging.await.map_err(not_run)?.map_err(failed)?;
         let missing = report.missing();
         let saved = report

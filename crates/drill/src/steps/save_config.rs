@@ -93,7 +93,7 @@ impl Action for SaveConfig {
 /// Scans an archive, by which the checkers know what may be lost.
 async fn scan(path: &Path) -> Outcome<Scan> {
     let path = path.to_owned();
-    let scanning = tokio::task::spawn_blocking(move || {
+    let scanning = lifeboat_wait::spawn_blocking(move || {
         let files = BackupFiles::open(&path).map_err(failed)?;
         let archive = files.require_archive().map_err(failed)?;
         archive.scan(Level::Content).map_err(failed)

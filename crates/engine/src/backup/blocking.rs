@@ -3,13 +3,13 @@
 use std::io::{self, Read};
 
 use bytes::{Buf as _, Bytes};
+use lifeboat_wait::Task;
 use tokio::sync::mpsc::Receiver;
-use tokio::task::JoinHandle;
 
 use super::error::{BackupError, Result};
 
 /// Waits for a blocking task. Converts a panic to an error.
-pub(super) async fn join<T>(task: JoinHandle<T>) -> Result<T> {
+pub(super) async fn join<T: 'static>(task: Task<T>) -> Result<T> {
     task.await.map_err(|error| BackupError::Io {
         what: String::from("processing the archive"),
         source: io::Error::other(error),
@@ -20,7 +20,7 @@ pub(super) async fn join<T>(task: JoinHandle<T>) -> Result<T> {
 pub(crate) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
-    join(tokio::task::spawn_blocking(work)).await
+    join(lifeboat_wait::spawn_blocking(work)).await
 }
 
 /// Reads chunks as one continuous input.

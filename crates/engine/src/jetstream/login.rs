@@ -52,7 +52,7 @@ impl KeyFile {
         let text = match self {
             Self::Path(path) => {
                 let path = path.clone();
-                let reading = tokio::task::spawn_blocking(move || read_settings(&path));
+                let reading = lifeboat_wait::spawn_blocking(move || read_settings(&path));
                 let content = reading.await.unwrap_or_else(|error| Err(error.into()));
                 decode_text(&content.map_err(|error| format!("{self}: {error}"))?)
             }

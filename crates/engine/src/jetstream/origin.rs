@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
+
 use super::cache::KnownAccount;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
@@ -40,14 +42,20 @@ impl Connection {
     /// # Errors
     /// If the streams can't be listed.
     pub async fn account_origin(&self) -> Result<Origin> {
-        if self.is_backup() {
-            let names = self.reach_overview().await?;
-            let names = names.map_or_else(|_| self.known_streams(), |(_, names)| names);
-            let infos = self.reach_streams(&names).await?.infos();
-            return Ok(self.origin(&Vec::from_iter(infos.into_values())).await);
-        }
-        let streams = self.list_streams(|_| true).await?;
-        Ok(self.origin(&streams.infos).await)
+        self.account_origin_boxed().await
+    }
+
+    fn account_origin_boxed(&self) -> BoxFuture<'_, Result<Origin>> {
+        Box::pin(async move {
+            if self.is_backup() {
+                let names = self.reach_overview().await?;
+                let names = names.map_or_else(|_| self.known_streams(), |(_, names)| names);
+                let infos = self.reach_streams(&names).await?.infos();
+                return Ok(self.origin(&Vec::from_iter(infos.into_values())).await);
+            }
+            let streams = self.list_streams(|_| true).await?;
+            Ok(self.origin(&streams.infos).await)
+        })
     }
 
     /// Asks once for each connection to a server, because servers log each denied request.

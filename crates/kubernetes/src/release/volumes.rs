@@ -212,7 +212,7 @@ impl Release {
         command.stdout(file.try_clone().map_err(failed())?);
         self.kubectl.finish(command, None, COPIED_WITHIN).await?;
         let target = to.to_owned();
-        let unpacked = tokio::task::spawn_blocking(move || unpack(file, &target)).await;
+        let unpacked = lifeboat_wait::spawn_blocking(move || unpack(file, &target)).await;
         unpacked
             .map_err(io::Error::other)
             .flatten()

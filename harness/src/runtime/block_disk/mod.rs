@@ -267,6 +267,6 @@ async fn blocking<T: Send + 'static>(
     what: &str,
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T> {
-    let done = tokio::task::spawn_blocking(operation).await;
+    let done = lifeboat_wait::spawn_blocking(operation).await;
     (done.map_err(io::Error::from).flatten()).map_err(io_error(what))
 }

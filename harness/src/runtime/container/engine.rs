@@ -56,7 +56,7 @@ pub(super) struct Engine {
 impl Engine {
     /// Connects to the engine at `DOCKER_HOST`, or else at the usual sockets.
     pub(super) async fn connect() -> Result<Self> {
-        let connecting = engine_runtime()?.spawn(async {
+        let connecting = lifeboat_wait::spawn_on(engine_runtime()?, async {
             let docker = docker_client()
                 .await
                 .map_err(|error| unreachable(&*error))?;
@@ -88,7 +88,7 @@ impl Engine {
         T: Send + 'static,
     {
         let open = Arc::clone(&self.open);
-        let running = engine_runtime()?.spawn(async move {
+        let running = lifeboat_wait::spawn_on(engine_runtime()?, async move {
             let open = open.read_owned().await;
             if *open {
                 task.await

@@ -53,7 +53,7 @@ async fn find_or_build(docker: &Docker, server: &ServerBinary) -> Result<String>
         return Ok(id);
     }
     let binary = server.path.clone();
-    let locking = tokio::task::spawn_blocking(move || lock_file(&binary));
+    let locking = lifeboat_wait::spawn_blocking(move || lock_file(&binary));
     let _lock = locking
         .await
         .map_err(failed("locking the server binary"))?

@@ -144,7 +144,7 @@ impl Volume {
         let what = || format!("writing to the volume {}", self.name);
         // Paths in the archive start with the store directory.
         let excluded: PathBuf = Path::new("store").join(excluded);
-        let packing = tokio::task::spawn_blocking(move || {
+        let packing = lifeboat_wait::spawn_blocking(move || {
             store.rewind()?;
             archive::copy_without(store, &excluded)
         });
@@ -162,7 +162,7 @@ impl Volume {
     ) -> Result<()> {
         let what = || format!("writing to the volume {}", self.name);
         let (from, path) = (from.to_owned(), Path::new("store").join(path));
-        let packing = tokio::task::spawn_blocking(move || archive::pack_directory(&from, &path));
+        let packing = lifeboat_wait::spawn_blocking(move || archive::pack_directory(&from, &path));
         let packed = packing.await.map_err(failed(what()))?;
         let packed = packed.map_err(io_error(what()))?;
         self.unpack(context, packed, what()).await
@@ -325,7 +325,7 @@ pub(super) async fn download(
 pub(super) async fn unpack(mut archive: std::fs::File, to: &Path) -> Result<()> {
     let what = format!("unpacking to {}", to.display());
     let to = to.to_owned();
-    let unpacking = tokio::task::spawn_blocking(move || {
+    let unpacking = lifeboat_wait::spawn_blocking(move || {
         archive.rewind()?;
         archive::unpack(archive, &to)
     });

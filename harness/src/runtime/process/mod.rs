@@ -247,7 +247,7 @@ impl Host for ProcessHost {
         }
         let to = to.to_owned();
         // Stores can be large. Do not block the async runtime of the caller.
-        tokio::task::spawn_blocking(move || copy_tree(&from, &to))
+        lifeboat_wait::spawn_blocking(move || copy_tree(&from, &to))
             .await
             .map_err(io::Error::other)
             .map_err(io_error(format!("copying the store of {key}")))??;
@@ -267,7 +267,7 @@ impl Host for ProcessHost {
         // Wiping the node unmounted its disk.
         self.disks.mount(&self.disk(key)).await?;
         let (from, to) = (from.to_owned(), self.area(key, area));
-        tokio::task::spawn_blocking(move || {
+        lifeboat_wait::spawn_blocking(move || {
             remove_tree(&to)?;
             copy_tree(&from, &to)
         })

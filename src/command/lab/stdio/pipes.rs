@@ -92,7 +92,7 @@ pub(super) async fn send(response: &Response) -> io::Result<()> {
         let mut output = ui::output();
         output.write_all(&line).and_then(|()| output.flush())
     };
-    tokio::task::spawn_blocking(write).await?
+    lifeboat_wait::spawn_blocking(write).await?
 }
 
 /// Waits until standard output has no reader, as after a test was killed during `finish`. A file never gets there.

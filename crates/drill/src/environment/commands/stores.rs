@@ -96,7 +96,7 @@ fn remove(directory: &Path) -> io::Result<()> {
 
 async fn content_of(directory: &Path) -> io::Result<Content> {
     let mut pending = vec![directory.to_owned()];
-    let read = tokio::task::spawn_blocking(move || {
+    let read = lifeboat_wait::spawn_blocking(move || {
         let mut content = Content::new();
         while let Some(path) = pending.pop() {
             let kind = fs::symlink_metadata(&path)?.file_type();

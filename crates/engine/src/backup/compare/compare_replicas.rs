@@ -242,7 +242,7 @@ impl RestoreJob<'_> {
         let (archive, live) = (self.backup.archive.clone(), self.backup.scan.live.clone());
         let decoded = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&decoded);
-        let comparing = tokio::task::spawn_blocking(move || {
+        let comparing = lifeboat_wait::spawn_blocking(move || {
             let on_decoded: ReadCallback = Arc::new(move |bytes| {
                 counter.fetch_add(bytes, Ordering::Relaxed);
                 Ok(())

@@ -82,9 +82,19 @@ pub async fn plan_restore_into(
     backup: &StreamBackup,
     options: &RestoreOptions,
 ) -> Result<RestorePlan> {
-    let mut plan = begin_stream_plan(target, backup, options).await?;
-    plan_uploads(target, vec![(backup, &mut plan)], options.if_exists).await;
-    finish_stream_plan(target, backup, options, plan).await
+    plan_restore_into_boxed(target, backup, options).await
+}
+
+fn plan_restore_into_boxed<'a>(
+    target: &'a TargetAccount,
+    backup: &'a StreamBackup,
+    options: &'a RestoreOptions,
+) -> BoxFuture<'a, Result<RestorePlan>> {
+    Box::pin(async move {
+        let mut plan = begin_stream_plan(target, backup, options).await?;
+        plan_uploads(target, vec![(backup, &mut plan)], options.if_exists).await;
+        finish_stream_plan(target, backup, options, plan).await
+    })
 }
 
 /// Plans the configuration of a stream, which decides how much room the stream needs.

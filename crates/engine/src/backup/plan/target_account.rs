@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use futures_util::future::BoxFuture;
 use semver::Version;
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, OnceCell};
@@ -39,23 +40,29 @@ impl TargetAccount {
     /// # Errors
     /// [`BackupError::Request`] when the server does not respond.
     pub async fn fetch(connection: &Connection) -> Result<Self> {
-        let loading = connection.load_account().await;
-        let loading = loading.map_err(BackupError::request(
-            "waiting until all servers have loaded the account",
-        ))?;
-        let failed = || BackupError::request("reading the streams and limits of the account");
-        let totals = connection.wait_account_totals().await.map_err(failed())?;
-        let streams = connection.list_streams(|_| true).await.map_err(failed())?;
-        Ok(Self {
-            subjects: SubjectIndex::of(&streams.infos),
-            origin: connection.origin(&streams.infos).await,
-            connection: connection.clone(),
-            streams,
-            totals,
-            loading,
-            placements: Mutex::default(),
-            confirmed_room: Mutex::default(),
-            servers: OnceCell::new(),
+        Self::fetch_boxed(connection).await
+    }
+
+    fn fetch_boxed(connection: &Connection) -> BoxFuture<'_, Result<Self>> {
+        Box::pin(async move {
+            let loading = connection.load_account().await;
+            let loading = loading.map_err(BackupError::request(
+                "waiting until all servers have loaded the account",
+            ))?;
+            let failed = || BackupError::request("reading the streams and limits of the account");
+            let totals = connection.wait_account_totals().await.map_err(failed())?;
+            let streams = connection.list_streams(|_| true).await.map_err(failed())?;
+            Ok(Self {
+                subjects: SubjectIndex::of(&streams.infos),
+                origin: connection.origin(&streams.infos).await,
+                connection: connection.clone(),
+                streams,
+                totals,
+                loading,
+                placements: Mutex::default(),
+                confirmed_room: Mutex::default(),
+                servers: OnceCell::new(),
+            })
         })
     }
 

@@ -82,7 +82,7 @@ impl UploadSource {
             chunk: Vec::new(),
             chunk_bytes,
         };
-        tokio::task::spawn_blocking(move || {
+        lifeboat_wait::spawn_blocking(move || {
             let result = match self.data {
                 Data::File(mut file) => output.copy(&mut file).and_then(|()| output.send_chunk()),
                 Data::Rewritten(source, format) => source
@@ -116,9 +116,10 @@ impl ChunkWriter {
 
     fn copy(&mut self, file: &mut File) -> io::Result<()> {
         loop {
-            let size = self.size() as u64;
+            let size = self.size();
+            self.chunk.reserve_exact(size);
             let read = io::Read::by_ref(file)
-                .take(size)
+                .take(size as u64)
                 .read_to_end(&mut self.chunk)?;
             if read == 0 {
                 return Ok(());
@@ -143,6 +144,7 @@ impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let free = self.size().saturating_sub(self.chunk.len());
         let count = bytes.len().min(free.max(1));
+        self.chunk.reserve_exact(free);
         self.chunk.extend_from_slice(&bytes[..count]);
         if self.chunk.len() >= self.size() {
             self.send_chunk()?;

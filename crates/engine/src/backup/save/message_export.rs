@@ -55,7 +55,7 @@ pub(super) async fn export_messages(
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let (send, messages) = mpsc::channel(MESSAGES_AHEAD);
     let writing =
-        tokio::task::spawn_blocking(move || write_archive(file, &state, &consumers, messages));
+        lifeboat_wait::spawn_blocking(move || write_archive(file, &state, &consumers, messages));
     let read = send_messages(connection, stream, &sequences, &send, progress).await;
     drop(send);
     let written = join(writing).await?;

@@ -2,11 +2,10 @@
 //! backup is verified shortly after the last chunk arrives.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -16,15 +15,12 @@ use crate::backup::Progress;
 use crate::backup::blocking::{ChunkReader, join, run_blocking};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Snapshot, StreamState};
-use lifeboat_archive::offline::{BackupMethod, DigestWriter, Staging, is_scratch};
+use lifeboat_archive::offline::{BackupMethod, DigestWriter, Staging, SyncingFile, is_scratch};
 use lifeboat_archive::{Archive, ReadCallback, Scan};
 
 /// Maximum number of bytes that wait for the disk or the decoder. It is more than the default window of any
 /// server. At the limit chunks are no longer acknowledged, which slows down the server.
 const MAX_BUFFERED_BYTES: usize = 16 << 20;
-
-/// Number of written bytes after which the file is synced.
-const SYNC_INTERVAL: usize = 32 << 20;
 
 /// An archive that was received and scanned, with what the server reported about the stream.
 pub(super) struct ReceivedArchive {
@@ -64,10 +60,10 @@ pub(super) async fn receive(
     let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
     let (to_disk, chunks) = mpsc::channel(capacity);
     let syncs_ahead = !is_scratch(&path);
-    let writing = tokio::task::spawn_blocking(move || write_chunks(&file, chunks, syncs_ahead));
+    let writing = lifeboat_wait::spawn_blocking(move || write_chunks(file, chunks, syncs_ahead));
     let (to_scan, chunks) = mpsc::channel(capacity);
     let on_decoded = report_decoded(Arc::clone(progress));
-    let scanning = tokio::task::spawn_blocking(move || {
+    let scanning = lifeboat_wait::spawn_blocking(move || {
         let input = ChunkReader::new(chunks);
         Archive::scan_reader(input, on_decoded, &mut |_| {})
     });
@@ -86,9 +82,11 @@ pub(super) async fn receive(
     let written = join(writing).await;
     let scan = join(scanning).await;
     received.map_err(BackupError::request(format!("receiving {stream}")))?;
-    let (file, sha256, bytes) = written?
-        .map_err(BackupError::io("writing", &path))?
-        .finish();
+    let WrittenFile {
+        file,
+        sha256,
+        bytes,
+    } = written?.map_err(BackupError::io("writing", &path))?;
     staging.sync_at_commit(file, path.clone());
     let mut scan = scan?.map_err(|defect| BackupError::DamagedSnapshot {
         stream: stream.to_owned(),
@@ -112,36 +110,34 @@ pub(super) async fn receive(
     })
 }
 
-/// Writes chunks to a file. If it `syncs_ahead`, a separate thread syncs the file repeatedly while more chunks arrive, so
-/// the sync of the commit is short.
-fn write_chunks(
-    file: &File,
-    mut chunks: Receiver<Bytes>,
-    syncs_ahead: bool,
-) -> io::Result<DigestWriter<File>> {
-    let mut output = DigestWriter::new(file.try_clone()?);
-    thread::scope(|scope| {
-        let (mut unsynced, mut syncing) = (0, None);
-        while let Some(chunk) = chunks.blocking_recv() {
-            output.write_all(&chunk)?;
-            unsynced += chunk.len();
-            // If the previous sync is still running, the next one covers more.
-            let is_idle = syncing.as_ref().is_none_or(Syncing::is_finished);
-            if syncs_ahead && is_idle && unsynced >= SYNC_INTERVAL {
-                end_sync(syncing.take())?;
-                (syncing, unsynced) = (Some(scope.spawn(|| file.sync_data())), 0);
-            }
-        }
-        end_sync(syncing)
-    })?;
-    Ok(output)
+struct WrittenFile {
+    file: File,
+    sha256: String,
+    bytes: u64,
 }
 
-type Syncing<'a> = thread::ScopedJoinHandle<'a, io::Result<()>>;
-
-fn end_sync(syncing: Option<Syncing<'_>>) -> io::Result<()> {
-    let ended = syncing.map_or(Ok(Ok(())), Syncing::join);
-    ended.unwrap_or_else(|_| Err(io::Error::other("the sync thread panicked")))
+/// Writes chunks to a file. If it `syncs_ahead`, the sync of the commit is short.
+fn write_chunks(
+    file: File,
+    mut chunks: Receiver<Bytes>,
+    syncs_ahead: bool,
+) -> io::Result<WrittenFile> {
+    let output: &mut dyn Write = if syncs_ahead {
+        &mut SyncingFile::new(&file)
+    } else {
+        &mut &file
+    };
+    let mut output = DigestWriter::new(output);
+    while let Some(chunk) = chunks.blocking_recv() {
+        output.write_all(&chunk)?;
+    }
+    output.flush()?;
+    let (_, sha256, bytes) = output.finish();
+    Ok(WrittenFile {
+        file,
+        sha256,
+        bytes,
+    })
 }
 
 /// Returns a callback that reports the total number of decoded bytes.

@@ -22,13 +22,24 @@ const PARALLEL_ACCOUNTS: usize = 16;
 pub fn for_each_account<'a, T: Send + 'a>(
     work: impl IntoIterator<Item = impl Future<Output = T> + Send + 'a>,
 ) -> BoxFuture<'a, Vec<T>> {
-    let work = work.into_iter().enumerate();
-    let work = Vec::from_iter(work.map(|(index, one)| async move { (index, one.await) }.boxed()));
-    let results = stream::iter(work)
+    collect_in_order(work.into_iter().map(|task| task.boxed()).collect()).boxed()
+}
+
+async fn collect_in_order<T: Send>(tasks: Vec<BoxFuture<'_, T>>) -> Vec<T> {
+    let mut results = Vec::from_iter(tasks.iter().map(|_| None));
+    // Futures without an output share the code of `run_concurrently`.
+    let mut storing = Vec::new();
+    for (task, result) in tasks.into_iter().zip(&mut results) {
+        storing.push(async move { *result = Some(task.await) }.boxed());
+    }
+    run_concurrently(storing).await;
+    results.into_iter().flatten().collect()
+}
+
+fn run_concurrently(tasks: Vec<BoxFuture<'_, ()>>) -> BoxFuture<'_, ()> {
+    stream::iter(tasks)
         .buffer_unordered(PARALLEL_ACCOUNTS)
-        .collect::<BTreeMap<_, _>>();
-    results
-        .map(|results| results.into_values().collect())
+        .collect()
         .boxed()
 }
 
