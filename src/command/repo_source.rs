@@ -61,7 +61,7 @@ impl Source {
                 scratch: None,
             });
         }
-        let scratch = Scratch::for_hashed_backups(&work_directory(from.work_dir.as_deref()))?;
+        let scratch = Scratch::for_transient_backups(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
         let exported = Exported::write(from, names, &path).await?;
         if exported.export.streams.is_empty() {
@@ -89,7 +89,7 @@ impl Source {
         if from.repo.is_none() {
             return Self::of_account(directory, from, &filter.streams).await;
         }
-        let scratch = Scratch::for_hashed_backups(&work_directory(from.work_dir.as_deref()))?;
+        let scratch = Scratch::for_transient_backups(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
         let system = Some(export_system(from, filter, &path).await?);
         Ok(Self {

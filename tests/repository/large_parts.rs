@@ -1,7 +1,7 @@
 //! Parts that are large enough to be packed inside the repository, and to be hashed and synced in other threads.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -23,6 +23,11 @@ async fn start_with_random_messages(mib: usize) -> RepoContext {
         context.client.request("S.n", payload.into()).await.unwrap();
     }
     context
+}
+
+fn sha256_of(file: &Path) -> String {
+    let digest = Sha256::digest(fs::read(file).unwrap());
+    Vec::from_iter(digest.iter().map(|byte| format!("{byte:02x}"))).concat()
 }
 
 fn newest_part(context: &RepoContext) -> PathBuf {
@@ -49,14 +54,28 @@ async fn large_part_is_named_by_its_digest_and_restores() {
     context.add_point();
 
     let part = newest_part(&context);
-    let digest = Sha256::digest(fs::read(&part).unwrap());
-    let digits = Vec::from_iter(digest.iter().map(|byte| format!("{byte:02x}"))).concat();
+    let digits = sha256_of(&part);
     assert!(
         part.to_string_lossy().ends_with(&format!("-{digits}.tar")),
         "{part:?}"
     );
     assert_no_unfinished_directory(&context);
     assert_restorable(&context).await;
+}
+
+/// The temporary export of a restore has no digest, and other exports need one.
+#[tokio::test]
+async fn export_into_the_work_directory_has_its_digest() {
+    let context = start_with_random_messages(2).await;
+    context.add_point();
+    context.run("repo export out --work-dir .", 0);
+
+    let backup = context.lifeboat.home.path().join("out/S");
+    let manifest = fs::read_to_string(backup.join("lifeboat.json")).unwrap();
+    assert!(
+        manifest.contains(&sha256_of(&backup.join("stream.tar.s2"))),
+        "{manifest}"
+    );
 }
 
 #[tokio::test]
@@ -84,7 +103,7 @@ async fn large_part_reaches_a_directory_on_another_file_system() {
     let other_disk = tempfile::tempdir_in("/dev/shm").unwrap();
     let first = newest_part(&context);
     fs::copy(&first, other_disk.path().join(first.file_name().unwrap())).unwrap();
-    let parts = PathBuf::from(&context.location).join("data/S");
+    let parts = Path::new(&context.location).join("data/S");
     fs::remove_dir_all(&parts).unwrap();
     std::os::unix::fs::symlink(&other_disk, &parts).unwrap();
 
@@ -99,7 +118,7 @@ async fn large_part_removes_what_a_killed_writer_has_packed() {
     let context = start_with_random_messages(9).await;
     let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
     let name = format!(".lifeboat-partial.{}.killed.scratch", &boot_id[..8]);
-    let abandoned = PathBuf::from(&context.location).join(name);
+    let abandoned = Path::new(&context.location).join(name);
     fs::create_dir(&abandoned).unwrap();
     fs::write(abandoned.join("part"), "unfinished").unwrap();
     context.run("repo verify", 0);

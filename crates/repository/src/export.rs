@@ -98,7 +98,7 @@ impl Repository {
             0..=SMALL_BYTES => None,
             _ => Some(large_turn.lock().await),
         };
-        let scratch = Scratch::for_hashed_backups(&options.work_directory)?;
+        let scratch = Scratch::for_transient_backups(&options.work_directory)?;
         let (newest, identities) = (
             scratch.path().join("newest"),
             self.is_encrypted().then(|| options.identities.clone()),

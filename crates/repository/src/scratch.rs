@@ -20,10 +20,10 @@ impl Scratch {
         Self::restrict(Staging::create_scratch(directory)?)
     }
 
-    /// Creates one for the backups that this crate receives, unpacks or exports: see [`Staging::create_hashed_scratch`].
+    /// Creates one for parts and exports that only this process reads: see [`Staging::create_transient`].
     #[doc(hidden)]
-    pub fn for_hashed_backups(directory: &Path) -> Result<Self> {
-        Self::restrict(Staging::create_hashed_scratch(directory)?)
+    pub fn for_transient_backups(directory: &Path) -> Result<Self> {
+        Self::restrict(Staging::create_transient(directory)?)
     }
 
     fn restrict(staging: Staging) -> Result<Self> {

@@ -9,7 +9,7 @@ use super::consumers::resolve_consumers;
 use super::digest::{sha256, sha256_of_file_while};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::staging::is_hashed_by_writer;
+use super::staging::is_transient;
 use crate::{
     ArchiveError, ArchiveFormat, Consumer, Defect, DefectKind, Defects, Level, METADATA_FILE,
     ReadCallback, Scan, Severity, StreamState,
@@ -78,7 +78,7 @@ pub fn assess(
         .as_ref()
         .filter(|_| level >= Level::Checksums);
     let recorded = manifest.map(|manifest| &manifest.archive_sha256);
-    let hashing = (recorded.is_some() && !is_hashed_by_writer(&path))
+    let hashing = (recorded.is_some() && !is_transient(&path))
         .then(|| thread::spawn(move || sha256_of_file_while(&path, check)));
     let scan = archive.scan(level);
     // A scan can end early, so the callback has to be able to stop the hashing too.

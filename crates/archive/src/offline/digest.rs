@@ -44,7 +44,7 @@ pub(super) fn sha256_of_file_while(
 pub struct DigestWriter<W> {
     output: W,
     /// The handle of a thread would take `UnwindSafe` from this public type.
-    hasher: AssertUnwindSafe<Hasher>,
+    hasher: AssertUnwindSafe<Option<Hasher>>,
     bytes: u64,
 }
 
@@ -53,21 +53,32 @@ impl<W: Write> DigestWriter<W> {
     pub fn new(output: W) -> Self {
         Self {
             output,
-            hasher: AssertUnwindSafe::default(),
+            hasher: AssertUnwindSafe(Some(Hasher::default())),
             bytes: 0,
+        }
+    }
+
+    /// Only counts the bytes. The digest is empty, which no file matches.
+    pub(super) fn without_digest(output: W) -> Self {
+        Self {
+            hasher: AssertUnwindSafe(None),
+            ..Self::new(output)
         }
     }
 
     /// Returns the output, the SHA-256 in hexadecimal and the number of bytes written.
     pub fn finish(self) -> (W, String, u64) {
-        (self.output, hex::encode(self.hasher.0.finish()), self.bytes)
+        let sha256 = self.hasher.0.map(|hasher| hex::encode(hasher.finish()));
+        (self.output, sha256.unwrap_or_default(), self.bytes)
     }
 }
 
 impl<W: Write> Write for DigestWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let count = self.output.write(bytes)?;
-        self.hasher.update(&bytes[..count])?;
+        if let Some(hasher) = &mut self.hasher.0 {
+            hasher.update(&bytes[..count])?;
+        }
         self.bytes += count as u64;
         Ok(count)
     }

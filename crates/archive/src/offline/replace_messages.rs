@@ -15,7 +15,7 @@ use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::resumption::{Resumption, describe_repeated_deliveries};
 use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
-use super::staging::Staging;
+use super::staging::{Staging, is_transient};
 use crate::{
     Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan, Sequences, time_text,
 };
@@ -38,7 +38,11 @@ pub fn replace_messages(
     let staging = Staging::create(target)?;
     let path = BackupLayout::at(staging.path()).archive(source.scan.format);
     let file = File::create_new(&path).map_err(OfflineError::io("creating", &path))?;
-    let output = DigestWriter::new(BufWriter::new(file));
+    let output = if is_transient(&path) {
+        DigestWriter::without_digest(BufWriter::new(file))
+    } else {
+        DigestWriter::new(BufWriter::new(file))
+    };
     let mut totals = MessageTotals::default();
     let output = source.write(source.scan.format, output, &mut |message| {
         totals.add(message)

@@ -20,8 +20,8 @@ use super::error::{OfflineError, Result};
 use crate::files;
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
 
-/// Precedes [`SCRATCH_SUFFIX`] in the names from [`Staging::create_hashed_scratch`].
-const HASHED_MARK: &str = ".hashed";
+/// Ends the names from [`Staging::create_transient`], which are scratch directories too.
+const TRANSIENT_SUFFIX: &str = ".transient.scratch";
 
 /// The unfinished directories of this process.
 static UNFINISHED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
@@ -83,12 +83,13 @@ impl Staging {
         Self::create_with_suffix(parent, parent, SCRATCH_SUFFIX)
     }
 
-    /// Like [`Staging::create_scratch`], for backups whose bytes the caller hashes while it writes them. This process does not
-    /// compute the SHA-256 of their archives again. It still checks each frame and each record.
+    /// Like [`Staging::create_scratch`], for backups from a source whose SHA-256 the caller checks. Their archives are not hashed
+    /// again, neither when they are read nor by `replace_messages`, so no backup may leave the directory. Every read still
+    /// checks the frames and the records.
     #[doc(hidden)]
-    pub fn create_hashed_scratch(parent: &Path) -> Result<Self> {
+    pub fn create_transient(parent: &Path) -> Result<Self> {
         fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
-        Self::create_with_suffix(parent, parent, &format!("{HASHED_MARK}{SCRATCH_SUFFIX}"))
+        Self::create_with_suffix(parent, parent, TRANSIENT_SUFFIX)
     }
 
     /// Creates an unfinished directory for `target` inside `parent`, which must be on the same file system.
@@ -231,14 +232,18 @@ pub fn remove_unfinished() {
     }
 }
 
-/// Whether a path is in a [hashed scratch directory](Staging::create_hashed_scratch) of this process.
-pub(super) fn is_hashed_by_writer(path: &Path) -> bool {
-    let suffix = format!("{HASHED_MARK}{SCRATCH_SUFFIX}");
-    let is_hashed = |directory: &PathBuf| directory.to_string_lossy().ends_with(&suffix);
-    change_unfinished(|directories| {
-        directories
-            .iter()
-            .any(|directory| path.starts_with(directory) && is_hashed(directory))
+/// Whether a path is in a [transient directory](Staging::create_transient) of this process.
+pub(super) fn is_transient(path: &Path) -> bool {
+    // Only the random name is compared, because the path can have been resolved.
+    let name = path
+        .iter()
+        .find(|name| name.to_string_lossy().ends_with(TRANSIENT_SUFFIX));
+    name.is_some_and(|name| {
+        change_unfinished(|directories| {
+            directories
+                .iter()
+                .any(|directory| directory.ends_with(name))
+        })
     })
 }
 
@@ -402,15 +407,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_living_hashed_scratch_directory_is_trusted() {
+    fn only_a_living_directory_is_transient() {
         let parent = tempfile::tempdir().unwrap();
         let plain = Staging::create_scratch(parent.path()).unwrap();
-        let hashed = Staging::create_hashed_scratch(parent.path()).unwrap();
-        let archive = hashed.path().join("ORDERS/stream.tar.s2");
-        assert!(is_hashed_by_writer(&archive));
-        assert!(!is_hashed_by_writer(&plain.path().join("stream.tar.s2")));
-        assert!(!is_hashed_by_writer(&parent.path().join("stream.tar.s2")));
-        drop(hashed);
-        assert!(!is_hashed_by_writer(&archive));
+        let transient = Staging::create_transient(parent.path()).unwrap();
+        let archive = transient.path().join("ORDERS/stream.tar.s2");
+        assert!(is_transient(&archive));
+        assert!(!is_transient(&plain.path().join("stream.tar.s2")));
+        assert!(!is_transient(&parent.path().join("stream.tar.s2")));
+        assert!(super::super::durability::is_scratch(&archive));
+        drop(transient);
+        assert!(!is_transient(&archive));
     }
 }

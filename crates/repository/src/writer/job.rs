@@ -51,10 +51,7 @@ impl Job {
             (repository.location(), false),
         )
         .await?;
-        let (scratch, read_at) = (
-            Scratch::for_hashed_backups(&self.work_directory)?,
-            now(false),
-        );
+        let (scratch, read_at) = (Scratch::create_in(&self.work_directory)?, now(false));
         let baselines = BTreeMap::from_iter(self.baseline.map(|one| (stream.clone(), one)));
         let changes = back_up_changes(
             &connection,

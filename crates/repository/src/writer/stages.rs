@@ -181,7 +181,7 @@ impl Writer {
             is_forced,
             began,
             ownership,
-            scratch: Scratch::for_hashed_backups(&self.work_directory)?,
+            scratch: Scratch::create_in(&self.work_directory)?,
             began_at: now(false),
         })
     }
