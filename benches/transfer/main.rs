@@ -1,16 +1,14 @@
-//! Measures how fast streams are backed up and restored, compared with minimal clients.
+//! Measures restores with the engine, and backups of a busy bucket. `release_benchmark.py` measures whole commands.
 //!
 //! `cargo bench --bench transfer -- [MIB] [VERSION]...` fills a stream with messages of 1 KiB: 1024 MiB on the default
-//! server version, unless arguments are given. The baseline of a backup receives the chunks and discards them. The
-//! baseline of a restore only sends them. Further measurements use a connection with a round-trip time of 20 ms, a busy
-//! bucket, and 200 small streams. Compare only results of the same run.
+//! server version, unless arguments are given. The baseline of a restore only sends the chunks. Further measurements use a
+//! connection with a round-trip time of 20 ms. Compare only results of the same run.
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 
 mod bucket;
 #[path = "../distance/mod.rs"]
 mod distance;
-mod program;
 
 use std::fs::{self, File};
 use std::future::pending;
@@ -25,9 +23,7 @@ use lifeboat_archive::{ArchiveFormat, BackupLayout};
 use lifeboat_engine::backup::{
     BackupOptions, BackupSummary, RestoreOptions, back_up_stream, delete_stream, restore_stream,
 };
-use lifeboat_engine::jetstream::{
-    ConnectSettings, Connection, Login, RestoreTuning, SnapshotOptions,
-};
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login, RestoreTuning};
 use lifeboat_harness::{Cluster, ClusterBuilder, parse_version};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
@@ -82,10 +78,8 @@ async fn run(builder: ClusterBuilder, bytes: u64) {
     bench.fill(STREAM, bytes / PAYLOAD as u64).await;
     let backup = bench.directory.path().join("backup");
     bench.back_up(&backup).await;
-    bench.measure_large_commands().await;
     bench.measure_restores(&backup).await;
     bench.measure_latency().await;
-    bench.measure_small_streams().await;
 }
 
 async fn connect(cluster: &Cluster, servers: Vec<String>) -> Connection {
@@ -221,13 +215,6 @@ fn to_block_archive(backup: &Path) -> PathBuf {
     target
 }
 
-/// Receives and acknowledges the chunks of a snapshot.
-async fn receive(connection: &Connection, stream: &str) {
-    let options = SnapshotOptions::default();
-    let mut snapshot = connection.snapshot(stream, options).await.unwrap();
-    while snapshot.next_chunk().await.unwrap().is_some() {}
-}
-
 /// Sends the archive of a backup.
 async fn send(connection: &Connection, backup: &Path, tuning: Option<RestoreTuning>) {
     let layout = BackupLayout::at(backup);
@@ -270,7 +257,7 @@ async fn measure(operation: impl Future<Output = ()>) -> Cost {
     Cost {
         seconds: began.elapsed().as_secs_f64(),
         cpu_seconds: cpu_seconds() - cpu_seconds_before,
-        peak_mib: peak_mib("self").unwrap(),
+        peak_mib: peak_mib().unwrap(),
     }
 }
 
@@ -289,8 +276,8 @@ fn cpu_seconds() -> f64 {
     ticks.sum::<f64>() / 100.0
 }
 
-fn peak_mib(process: &str) -> Option<f64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+fn peak_mib() -> Option<f64> {
+    let status = fs::read_to_string("/proc/self/status").ok()?;
     let peak = status
         .lines()
         .find_map(|line| line.strip_prefix("VmHWM:"))?;

@@ -1,7 +1,7 @@
-"""Compares the time and memory of backups and restores with those of another binary.
+"""Compares backups and restores with a client that only moves the chunks.
 
-The two binaries take turns, and each figure is a median. The variable LIFEBOAT names the
-binary under test. Both should be release builds. It needs GNU time.
+The programs take turns, and each figure is a median. The variable LIFEBOAT names the
+binary under test, which should be a release build. It needs GNU time.
 """
 
 from __future__ import annotations
@@ -12,8 +12,9 @@ import os
 import shlex
 import shutil
 import statistics
+import sys
 import tempfile
-import time
+from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -23,41 +24,67 @@ from lifeboat_tests.systems.servers import Servers
 
 ACCOUNT = "shop"
 SUBJECTS = 100
-MESSAGE_BYTES = 1024
-BACKUPS = {"directory": "directory", "repository": "--repo repository"}
+BACKUP = "backup"
 
 
 @dataclass(frozen=True)
 class Workload:
-    label: str
     streams: int
     messages: int
+    message_bytes: int
+    # The rest of each message can be compressed.
+    random_bytes: int
 
 
 WORKLOADS = {
-    "small": Workload("200 streams of 100 messages", streams=200, messages=100),
-    "large": Workload("800,000 messages", streams=1, messages=800_000),
+    "large": Workload(1, 500_000, message_bytes=1024, random_bytes=1024),
+    "compressible": Workload(1, 500_000, message_bytes=1024, random_bytes=256),
+    "tiny": Workload(1, 2_000_000, message_bytes=32, random_bytes=8),
+    "small": Workload(200, 100, message_bytes=1024, random_bytes=512),
 }
+
+
+@dataclass(frozen=True)
+class Contender:
+    label: str
+    program: str
+    location: str = BACKUP
+
+
+BASELINE = Contender(
+    "baseline", f"{shlex.quote(sys.executable)} -m lifeboat_tests.systems.chunk_mover"
+)
+
+
+def contenders_of(label: str, binary: Path) -> list[Contender]:
+    program = shlex.quote(str(binary.resolve()))
+    return [
+        Contender(f"{label}, directory", program),
+        Contender(f"{label}, repository", program, f"--repo {BACKUP}"),
+    ]
 
 
 @dataclass(frozen=True)
 class Cost:
     seconds: float
+    cpu_seconds: float
     peak_mib: float
 
 
 def median(costs: list[Cost]) -> Cost:
-    seconds = statistics.median(cost.seconds for cost in costs)
-    return Cost(seconds, statistics.median(cost.peak_mib for cost in costs))
+    return Cost(
+        statistics.median(cost.seconds for cost in costs),
+        statistics.median(cost.cpu_seconds for cost in costs),
+        statistics.median(cost.peak_mib for cost in costs),
+    )
 
 
 async def fill(account: Plain, workload: Workload) -> None:
-    """One half of each message is random."""
     for stream in (f"S{number}" for number in range(workload.streams)):
         await account.create(stream)
         for number in range(workload.messages):
             subject = f"{stream}.{number % SUBJECTS}"
-            payload = os.urandom(MESSAGE_BYTES // 2).ljust(MESSAGE_BYTES, b"x")
+            payload = os.urandom(workload.random_bytes).ljust(workload.message_bytes)
             # Servers drop messages that arrive faster than they can store them.
             if number % SUBJECTS == SUBJECTS - 1:
                 await account.client.request(subject, payload, 60)
@@ -65,71 +92,59 @@ async def fill(account: Plain, workload: Workload) -> None:
                 await account.client.publish(subject, payload)
 
 
-@dataclass
-class Benchmark:
-    servers: Servers
-    account: Plain
-    # The other binary, and then the one under test.
-    binaries: list[Path]
-    rounds: int
-
-    async def measure(self, binary: Path, arguments: str) -> Cost:
-        command = f"{shlex.quote(str(binary))} {arguments} --context {ACCOUNT}"
-        # Otherwise its first sync would wait for what earlier steps have written.
-        os.sync()
-        began = time.monotonic()
-        (await self.servers.run(f"time -f %M -o peak {command}")).expect(0)
-        seconds = time.monotonic() - began
-        return Cost(seconds, int((self.servers.directory / "peak").read_text()) / 1024)
-
-    async def back_up(self, binary: Path, kind: str) -> Cost:
-        shutil.rmtree(self.servers.directory / kind, ignore_errors=True)
-        return await self.measure(binary, f"backup account {BACKUPS[kind]}")
-
-    async def restore(self, binary: Path, kind: str) -> Cost:
-        for stream in await self.account.streams():
-            await self.account.api(f"STREAM.DELETE.{stream}")
-        return await self.measure(binary, f"restore account {BACKUPS[kind]}")
-
-    async def compare(self, label: str, kind: str) -> None:
-        """Each binary restores its own backup."""
-        backups: list[list[Cost]] = [[], []]
-        restores: list[list[Cost]] = [[], []]
-        for _ in range(self.rounds):
-            for index, binary in enumerate(self.binaries):
-                backups[index].append(await self.back_up(binary, kind))
-                restores[index].append(await self.restore(binary, kind))
-        for step, costs in (("backup", backups), ("restore", restores)):
-            other, tested = map(median, costs)
-            print(
-                f"{label}, {kind}, {step}: {other.seconds:.2f} s, {other.peak_mib:.0f} MiB"
-                f" -> {tested.seconds:.2f} s, {tested.peak_mib:.0f} MiB;"
-                f" ratio {tested.seconds / other.seconds:.2f}",
-                flush=True,
-            )
+async def measure(servers: Servers, contender: Contender, command: str) -> Cost:
+    arguments = f"{command} account {contender.location} --context {ACCOUNT}"
+    # Otherwise its first sync would wait for what earlier steps have written.
+    os.sync()
+    timed = f"time -f '%e %U %S %M' -o cost {contender.program} {arguments}"
+    (await servers.run(timed)).expect(0)
+    figures = (servers.directory / "cost").read_text().split()
+    seconds, user_seconds, system_seconds, peak_kib = map(float, figures)
+    return Cost(seconds, user_seconds + system_seconds, peak_kib / 1024)
 
 
-async def run(workload: Workload, other: Path, rounds: int, directory: Path) -> None:
+def report(work: str, costs: dict[Contender, list[Cost]]) -> None:
+    baseline = median(costs[BASELINE])
+    for contender, rounds in costs.items():
+        cost = median(rounds)
+        print(
+            f"{work:21} {contender.label:19} {cost.seconds:6.2f} s"
+            f"  ratio {cost.seconds / baseline.seconds:.2f}"
+            f"  CPU {cost.cpu_seconds:5.2f} s  {cost.peak_mib:3.0f} MiB",
+            flush=True,
+        )
+
+
+async def run(name: str, turns: list[Contender], directory: Path) -> None:
+    """In each turn, a contender restores its own backup."""
+    backups = defaultdict(list)
+    restores = defaultdict(list)
     async with Servers(directory, accounts=(ACCOUNT,)) as servers:
         await servers.start()
         account = await servers.login(ACCOUNT)
-        await fill(account, workload)
-        binaries = [other.resolve(), Path(find_lifeboat())]
-        benchmark = Benchmark(servers, account, binaries, rounds)
-        for kind in BACKUPS:
-            await benchmark.compare(workload.label, kind)
+        await fill(account, WORKLOADS[name])
+        for contender in turns:
+            backups[contender].append(await measure(servers, contender, "backup"))
+            for stream in await account.streams():
+                await account.api(f"STREAM.DELETE.{stream}")
+            restores[contender].append(await measure(servers, contender, "restore"))
+            shutil.rmtree(directory / BACKUP)
+    report(f"{name}, backup", backups)
+    report(f"{name}, restore", restores)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("other", type=Path, help="the binary to compare with")
+    parser.add_argument("other", type=Path, nargs="?", help="a second binary")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", choices=WORKLOADS)
     arguments = parser.parse_args()
+    contenders = [BASELINE, *contenders_of("tested", Path(find_lifeboat()))]
+    if arguments.other:
+        contenders += contenders_of("other", arguments.other)
     for name in [arguments.only] if arguments.only else WORKLOADS:
         with tempfile.TemporaryDirectory() as scratch:
-            workload, directory = WORKLOADS[name], Path(scratch)
-            asyncio.run(run(workload, arguments.other, arguments.rounds, directory))
+            asyncio.run(run(name, contenders * arguments.rounds, Path(scratch)))
 
 
 if __name__ == "__main__":
