@@ -45,7 +45,8 @@ class Connection:
         self.input = self.socket.makefile("rb")
         login = {"user": context["user"], "pass": context["password"], "verbose": False}
         self.socket.sendall(f"CONNECT {json.dumps(login)}\r\n".encode())
-        self.socket.sendall(b"SUB mover.* 1\r\n")
+        # With a wildcard, the server waits two seconds before each snapshot (measured).
+        self.socket.sendall(f"SUB {RESPONSES} 1\r\nSUB {CHUNKS} 2\r\n".encode())
 
     def publish(self, subject: str, payload: bytes = b"", reply: str = "") -> None:
         line = f"PUB {subject} {reply} {len(payload)}".encode()
