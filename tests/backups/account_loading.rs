@@ -8,9 +8,9 @@ use lifeboat_harness::Cluster;
 
 const LOADING_REQUEST: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";
 
-/// The way back of a replacement reads the account again, and must not depend on every server.
+/// A connection can outlive its servers, and their successors have not loaded the account.
 #[tokio::test]
-async fn connection_waits_for_the_servers_only_once() {
+async fn each_plan_waits_for_the_servers() {
     let cluster = Cluster::builder().operator().start().await.unwrap();
     let creds = cluster.credentials().creds.clone().unwrap();
     let url = cluster.client_urls().remove(0);
@@ -31,5 +31,5 @@ async fn connection_waits_for_the_servers_only_once() {
     // A message without a reply subject marks the end.
     observer.publish(LOADING_REQUEST, "".into()).await.unwrap();
     let requests = requests.take_while(|message| std::future::ready(message.reply.is_some()));
-    assert_eq!(requests.count().await, 1);
+    assert_eq!(requests.count().await, 2);
 }

@@ -40,9 +40,7 @@ impl Connection {
         if !can_be_new || self.is_standalone() {
             return Ok(AccountLoading::Complete);
         }
-        // A server that stalls later must not fail the way back of a replacement, which reads the account again.
-        let loaded = &self.cache().account_loaded;
-        match loaded.get_or_try_init(|| self.load_on_all_servers()).await {
+        match self.load_on_all_servers().await {
             Ok(()) => Ok(AccountLoading::Complete),
             Err(RequestError::PublishDenied(_) | RequestError::NoResponders(_)) => {
                 Ok(AccountLoading::Unconfirmed)

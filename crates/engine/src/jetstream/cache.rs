@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use semver::Version;
-use tokio::sync::{Mutex, OnceCell};
+use tokio::sync::Mutex;
 
 use super::error::RequestError;
 use super::memory::Memory;
@@ -19,8 +19,6 @@ pub(super) struct Cache {
     /// The versions of servers before 2.11, which streams do not report.
     pub(super) old_versions: Mutex<BTreeMap<ServerKey, Option<Version>>>,
     pub(super) account: Mutex<Option<KnownAccount>>,
-    /// Set when the servers have loaded the account.
-    pub(super) account_loaded: OnceCell<()>,
     /// By API prefix.
     pub(super) memories: std::sync::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.

@@ -49,20 +49,29 @@ impl TargetAccount {
             let loading = loading.map_err(BackupError::request(
                 "waiting until all servers have loaded the account",
             ))?;
-            let failed = || BackupError::request("reading the streams and limits of the account");
-            let totals = connection.wait_account_totals().await.map_err(failed())?;
-            let streams = connection.list_streams(|_| true).await.map_err(failed())?;
-            Ok(Self {
-                subjects: SubjectIndex::of(&streams.infos),
-                origin: connection.origin(&streams.infos).await,
-                connection: connection.clone(),
-                streams,
-                totals,
-                loading,
-                placements: Mutex::default(),
-                confirmed_room: Mutex::default(),
-                servers: OnceCell::new(),
-            })
+            Self::fetch_after(connection, loading).await
+        })
+    }
+
+    /// Fetches an account that a restore has used already. A server that has stalled since then does not fail this request.
+    pub(crate) async fn fetch_again(connection: &Connection) -> Result<Self> {
+        Self::fetch_after(connection, AccountLoading::Complete).await
+    }
+
+    async fn fetch_after(connection: &Connection, loading: AccountLoading) -> Result<Self> {
+        let failed = || BackupError::request("reading the streams and limits of the account");
+        let totals = connection.wait_account_totals().await.map_err(failed())?;
+        let streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        Ok(Self {
+            subjects: SubjectIndex::of(&streams.infos),
+            origin: connection.origin(&streams.infos).await,
+            connection: connection.clone(),
+            streams,
+            totals,
+            loading,
+            placements: Mutex::default(),
+            confirmed_room: Mutex::default(),
+            servers: OnceCell::new(),
         })
     }
 

@@ -213,7 +213,7 @@ impl RestoreJob<'_> {
         form: &Form,
         options: &RestoreOptions,
     ) -> Result<RestorePlan> {
-        let target = TargetAccount::fetch(self.connection).await?;
+        let target = TargetAccount::fetch_again(self.connection).await?;
         let mut plan = plan_restore_into(&target, backup, options).await?;
         if plan.action != Action::Create {
             return Err(BackupError::StreamExists(plan.stream));
