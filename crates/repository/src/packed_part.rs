@@ -43,7 +43,7 @@ impl PackedPart {
         // An upload needs no permission to write at the top of the store.
         let staging = root.and_then(|root| Staging::create_scratch(root).ok());
         let failed = |error: io::Error| RepositoryError::Store {
-            doing: format!("writing a part in {}", store.location()),
+            doing: format!("packing {} into {}", backup.display(), store.location()),
             reason: error.to_string(),
         };
         let part = match staging {

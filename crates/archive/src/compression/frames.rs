@@ -16,7 +16,7 @@ pub(super) const IDENTIFIER: u8 = 0xff;
 const NAMES: [&[u8]; 2] = [b"S2sTwO", b"sNaPpY"];
 pub(super) const COMPRESSED: u8 = 0;
 pub(super) const UNCOMPRESSED: u8 = 1;
-const HEADER_BYTES: usize = 4;
+pub(super) const HEADER_BYTES: usize = 4;
 pub(super) const CRC_BYTES: usize = 4;
 /// Maximum size of a frame's decoded data according to the S2 format.
 pub(super) const MAX_DATA_BYTES: usize = 4 << 20;

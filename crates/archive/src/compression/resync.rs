@@ -8,10 +8,10 @@ use std::io::{self, Read};
 use super::super::defect::DefectKind;
 use super::Chunk;
 use super::frames::{
-    COMPRESSED, CRC_BYTES, Frames, IDENTIFIER, MAX_DATA_BYTES, UNCOMPRESSED, checksum, decode_data,
+    COMPRESSED, CRC_BYTES, Frames, HEADER_BYTES, IDENTIFIER, MAX_DATA_BYTES, UNCOMPRESSED,
+    checksum, decode_data,
 };
 
-const HEADER_BYTES: usize = 4;
 const IDENTIFIER_BYTES: usize = 10;
 /// How far one search reaches.
 const SEARCH_BYTES: usize = 1 << 20;
