@@ -242,8 +242,9 @@ fn new_user(account: &str) -> Credentials {
     }
 }
 
+/// It begins with a letter, because nats.js takes the first digits after any colon of a URL for the port.
 pub(crate) fn new_password() -> String {
-    random_hex() + &random_hex()
+    format!("p{}{}", random_hex(), random_hex())
 }
 
 /// Returns 64 random bits in hexadecimal.
