@@ -129,5 +129,7 @@ pub use runtime::store_area::StoreArea;
 pub use server_config::{ConfigError, ServerConfig};
 pub use stream_group::StreamMembers;
 pub use tap::Tap;
+#[doc(hidden)]
+pub use tap::{Cue, Direction, Passage};
 pub use tapped_proxies::TappedProxies;
 pub use temp_dir::temp_dir;

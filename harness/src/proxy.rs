@@ -94,10 +94,16 @@ impl Route {
     pub(crate) async fn relay(
         self,
         client: TcpStream,
-        tap: Box<dyn Tap>,
+        mut tap: Box<dyn Tap>,
         login: Option<&ProxyLogin>,
     ) {
-        relay(client, self.0, Some(Mutex::new(tap)), login).await;
+        tap.admission().await;
+        let disconnection = tap.disconnection();
+        tokio::select! {
+            biased;
+            () = disconnection => {}
+            () = relay(client, self.0, Some(Mutex::new(tap)), login) => {}
+        }
     }
 }
 

@@ -1,6 +1,30 @@
 //! The observer of a connection.
 
+use std::pin::Pin;
+
 use crate::login::LoginProblem;
+
+/// A future that ends when something is due.
+#[doc(hidden)]
+pub type Cue = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// A direction of a connection through a proxy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Direction {
+    /// To the target.
+    Forward,
+    /// From the target.
+    Backward,
+}
+
+/// What a proxy does next in one direction.
+#[doc(hidden)]
+pub enum Passage {
+    Bytes(Vec<u8>),
+    /// Holds back all later bytes.
+    Pause(Cue),
+}
 
 /// Observes the bytes of one connection through [`TappedProxies`](crate::TappedProxies), in arbitrary pieces. It is dropped
 /// when the connection ends. Its methods delay the connection, so they must not wait.
@@ -11,4 +35,19 @@ pub trait Tap: Send {
     fn client_receives(&mut self, bytes: &[u8]);
     /// A [`ProxyLogin`](crate::ProxyLogin) could not log the client in.
     fn login_failed(&mut self, _problem: &LoginProblem) {}
+    /// Returns what passes instead of these bytes, after `client_sent` and before `client_receives`. With `None`, they pass unchanged.
+    #[doc(hidden)]
+    fn intercept(&mut self, _direction: Direction, _bytes: &[u8]) -> Option<Vec<Passage>> {
+        None
+    }
+    /// When a new connection may reach its server.
+    #[doc(hidden)]
+    fn admission(&mut self) -> Cue {
+        Box::pin(std::future::ready(()))
+    }
+    /// When the proxy has to close the connection.
+    #[doc(hidden)]
+    fn disconnection(&mut self) -> Cue {
+        Box::pin(std::future::pending())
+    }
 }

@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::gossip::take_without_gossip;
 use super::{ProxyTarget, Settings};
 use crate::login::{Client, LoginProblem, ProxyLogin};
-use crate::tap::Tap;
+use crate::tap::{Direction, Passage, Tap};
 use crate::traffic_rule::TrafficRule;
 use crate::wait::pause_for;
 
@@ -32,15 +32,6 @@ const MAX_EARLY: usize = 64 << 10;
 const MAX_DELAY: Duration = Duration::from_secs(3600);
 
 type SharedTap = Mutex<Box<dyn Tap>>;
-
-/// A direction of a connection through a proxy.
-#[derive(Debug, Clone, Copy)]
-enum Direction {
-    /// To the target.
-    Forward,
-    /// From the target.
-    Backward,
-}
 
 impl Direction {
     fn rule(self, settings: &Settings) -> &TrafficRule {
@@ -209,7 +200,6 @@ async fn copy(
     (direction, tap): (Direction, Option<&SharedTap>),
     losses: u64,
 ) -> io::Result<()> {
-    let tap = || tap.map(lock);
     let (queue, mut queued) = mpsc::unbounded_channel::<(Instant, Bytes)>();
     let free_space = Semaphore::new(MAX_QUEUED);
     let rules = settings.clone();
@@ -225,8 +215,8 @@ async fn copy(
             } else {
                 buffer.split().freeze()
             };
-            if let (Direction::Forward, Some(mut tap)) = (direction, tap()) {
-                tap.client_sent(&bytes);
+            if let (Direction::Forward, Some(tap)) = (direction, tap) {
+                lock(tap).client_sent(&bytes);
             }
             // The writer returns these permits.
             let permits = free_space.acquire_many(u32::try_from(bytes.len()).unwrap_or(u32::MAX));
@@ -260,12 +250,7 @@ async fn copy(
                     None => std::mem::take(&mut bytes),
                 };
                 wait_until_open(&mut settings, direction, losses).await?;
-                if let (Direction::Backward, Some(mut tap)) = (direction, tap()) {
-                    tap.client_receives(&part);
-                }
-                to.write_all(&part).await?;
-                // TLS keeps what the socket did not take at once.
-                to.flush().await?;
+                pass_on(&part, &mut to, direction, tap).await?;
                 free_space.add_permits(part.len());
             }
         }
@@ -273,6 +258,39 @@ async fn copy(
         to.shutdown().await
     };
     tokio::try_join!(read, write).map(drop)
+}
+
+/// Writes bytes, or what a tap puts in their place.
+async fn pass_on(
+    bytes: &[u8],
+    to: &mut (impl AsyncWrite + Unpin),
+    direction: Direction,
+    tap: Option<&SharedTap>,
+) -> io::Result<()> {
+    let observer = tap.filter(|_| direction == Direction::Backward);
+    let Some(passages) = tap.and_then(|tap| lock(tap).intercept(direction, bytes)) else {
+        return write_observed(bytes, to, observer).await;
+    };
+    for passage in passages {
+        match passage {
+            Passage::Bytes(bytes) => write_observed(&bytes, to, observer).await?,
+            Passage::Pause(end) => end.await,
+        }
+    }
+    Ok(())
+}
+
+async fn write_observed(
+    bytes: &[u8],
+    to: &mut (impl AsyncWrite + Unpin),
+    observer: Option<&SharedTap>,
+) -> io::Result<()> {
+    if let Some(tap) = observer {
+        lock(tap).client_receives(bytes);
+    }
+    to.write_all(bytes).await?;
+    // TLS keeps what the socket did not take at once.
+    to.flush().await
 }
 
 /// Waits until a direction is open.
