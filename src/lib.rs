@@ -32,8 +32,8 @@ use lifeboat_drill::{drill, environment, restore_test, spec, steps};
 pub use deprecated::*;
 pub use lifeboat_check::{checker, history};
 pub use lifeboat_drill::{
-    Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, Node,
-    RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
+    Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, FAULTS,
+    Fault, Node, RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
 };
 
 /// Creates the directories in which runs leave their artifacts.

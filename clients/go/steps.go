@@ -4,6 +4,20 @@ package lifeboat
 
 import "time"
 
+// Faults are the standard faults, for [Drill.During].
+var Faults = []string{
+	"lost-publish",
+	"lost-acknowledgement",
+	"lost-delivery",
+	"lost-worker-acknowledgement",
+	"delay",
+	"disconnect",
+	"killed-leader",
+	"rolling-restart",
+	"full-restart",
+	"lost-disk",
+}
+
 // PublishOptions are the optional fields of [Drill.Publish].
 type PublishOptions struct {
 	// Publish the first acknowledged messages again, at most 10,000; the stream has to
@@ -131,6 +145,115 @@ type WaitAppOptions struct {
 func (d *Drill) WaitApp(app string, options ...WaitAppOptions) {
 	d.t.Helper()
 	d.run("wait_app", Fields{"app": app}, options)
+}
+
+// WaitConsumedOptions are the optional fields of [Drill.WaitConsumed].
+type WaitConsumedOptions struct {
+	// Time without progress after which the workers have stalled [default: 35s, and longer
+	// than `ack_wait`].
+	Idle time.Duration `step:"idle"`
+	// Time limit for workers that make progress [default: 5m].
+	Within time.Duration `step:"within"`
+}
+
+// WaitConsumed runs the step "wait_consumed". Wait until your clients have acknowledged
+// all messages of their consumers.
+//
+// The step fails if the workers stall. With `delivery` in `[expect]`, the step then
+// returns, and the result names the cause.
+func (d *Drill) WaitConsumed(options ...WaitConsumedOptions) {
+	d.t.Helper()
+	d.run("wait_consumed", Fields{}, options)
+}
+
+// DropMessageOptions are the optional fields of [Drill.DropMessage].
+type DropMessageOptions struct {
+	// Stream of the message [default: any].
+	Stream string `step:"stream"`
+	// Number of such messages that pass first [default: 0].
+	After int `step:"after"`
+	// Number of messages to drop (1 to 1000000) [default: 1].
+	Messages int `step:"messages"`
+}
+
+// DropMessage runs the step "drop_message". Drop the next message of a kind between
+// your clients and the servers.
+//
+// The step returns at once. The drill is inconclusive if no such message follows.
+//
+// kind: Kind of the message. One of "publish", "acknowledgement", "delivery",
+// "worker-acknowledgement", "confirmation".
+func (d *Drill) DropMessage(kind string, options ...DropMessageOptions) {
+	d.t.Helper()
+	d.run("drop_message", Fields{"kind": kind}, options)
+}
+
+// DelayMessageOptions are the optional fields of [Drill.DelayMessage].
+type DelayMessageOptions struct {
+	// Stream of the message [default: any].
+	Stream string `step:"stream"`
+	// Number of such messages that pass first [default: 0].
+	After int `step:"after"`
+}
+
+// DelayMessage runs the step "delay_message". Delay the next message of a kind, and all
+// that follows it on its connection.
+//
+// The step returns at once. The drill is inconclusive if no such message follows.
+//
+// kind: Kind of the message. One of "publish", "acknowledgement", "delivery",
+// "worker-acknowledgement", "confirmation".
+//
+// by: Length of the delay.
+func (d *Drill) DelayMessage(kind string, by time.Duration, options ...DelayMessageOptions) {
+	d.t.Helper()
+	d.run("delay_message", Fields{"kind": kind, "by": by}, options)
+}
+
+// DisconnectClientsOptions are the optional fields of [Drill.DisconnectClients].
+type DisconnectClientsOptions struct {
+	// Kind of the message [default: any]. One of "publish", "acknowledgement", "delivery",
+	// "worker-acknowledgement", "confirmation".
+	Kind string `step:"kind"`
+	// Stream of the message [default: any].
+	Stream string `step:"stream"`
+	// Number of such messages that pass first [default: 0].
+	After int `step:"after"`
+	// How long new connections get no response [default: no time].
+	Duration time.Duration `step:"for"`
+}
+
+// DisconnectClients runs the step "disconnect_clients". Close all connections of your
+// clients, now or at a message.
+//
+// With `kind`, `stream` or `after`, the step returns at once, and the connections end
+// before that message arrives.
+func (d *Drill) DisconnectClients(options ...DisconnectClientsOptions) {
+	d.t.Helper()
+	d.run("disconnect_clients", Fields{}, options)
+}
+
+// BeginFault runs the step "begin_fault". Let a standard fault hit the next messages of
+// your clients.
+//
+// The step returns at once. Broken servers recover in the background, and `end_fault`
+// waits for that.
+//
+// fault: The fault. One of "lost-publish", "lost-acknowledgement", "lost-delivery",
+// "lost-worker-acknowledgement", "delay", "disconnect", "killed-leader",
+// "rolling-restart", "full-restart", "lost-disk".
+func (d *Drill) BeginFault(fault string) {
+	d.t.Helper()
+	d.run("begin_fault", Fields{"fault": fault}, nil)
+}
+
+// EndFault runs the step "end_fault". Wait until the fault of `begin_fault` has hit,
+// and the cluster has recovered.
+//
+// The drill is inconclusive if the fault has met no traffic.
+func (d *Drill) EndFault() {
+	d.t.Helper()
+	d.run("end_fault", Fields{}, nil)
 }
 
 // KillOptions are the optional fields of [Drill.Kill].

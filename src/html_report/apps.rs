@@ -4,13 +4,15 @@ use maud::{Markup, html};
 
 use super::document::table;
 use super::format::{number, truncate};
-use crate::checker::AppMetrics;
+use crate::checker::{AppMetrics, Details};
 use crate::report::app_answers;
+use lifeboat_drill::summary::delivery_answers;
 
 const MAX_RANGES: usize = 50;
 const MAX_SUBJECT: usize = 120;
 
-pub(super) fn section(apps: &[AppMetrics]) -> Markup {
+pub(super) fn section(details: &Details) -> Markup {
+    let apps = &details.apps;
     html! {
         @if !apps.is_empty() {
             section id="apps" {
@@ -18,12 +20,20 @@ pub(super) fn section(apps: &[AppMetrics]) -> Markup {
                 p .muted { "A disruption is a fault, a restore, a failover, or a restart of the application." }
                 @for app in apps {
                     h3 { (app.name) }
-                    ul { @for (topic, answer) in app_answers(app) { li { b { (topic) } ": " (answer) } } }
+                    (list(&app_answers(app)))
                     @if !app.lost_ranges.is_empty() { (lost_ranges(app)) }
+                }
+                @if let Some(delivery) = &details.delivery {
+                    h3 { "Delivery" }
+                    (list(&delivery_answers(delivery)))
                 }
             }
         }
     }
+}
+
+fn list(answers: &[(&str, String)]) -> Markup {
+    html! { ul { @for (topic, answer) in answers { li { b { (topic) } ": " (answer) } } } }
 }
 
 fn lost_ranges(app: &AppMetrics) -> Markup {

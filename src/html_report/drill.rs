@@ -60,7 +60,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default())) }
         @if let Some(record) = record { (findings(&record.report.findings)) }
         @if record.is_some() { (coverage(&details.coverage)) }
-        (apps::section(&details.apps))
+        (apps::section(&details))
         (timeline_panels::section(&timeline, cluster.as_ref()))
         @if let Some(report) = report.as_ref().filter(has_other_losses) { (lost_messages(run, &index, model.as_ref(), report)) }
         (replicas::section(&index))

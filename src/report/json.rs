@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
-use crate::checker::{AppMetrics, Coverage, Details, Finding, RecoveryMetrics, RunRecord};
+use crate::checker::{
+    AppMetrics, Coverage, DeliveryMetrics, Details, Finding, RecoveryMetrics, RunRecord,
+};
 use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
@@ -76,6 +78,9 @@ pub(crate) struct RunOutput {
     /// The applications. The numbers of the run include their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     apps: Vec<AppMetrics>,
+    /// What has become of the messages that the applications have sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    delivery: Option<DeliveryMetrics>,
     /// What was checked of each stream, consumer and application, and what was not.
     #[serde(default)]
     coverage: Vec<Coverage>,
@@ -88,6 +93,7 @@ impl RunOutput {
             run: run_document(run),
             recovery: details.recovery,
             apps: details.apps,
+            delivery: details.delivery,
             coverage: details.coverage,
         }
     }

@@ -223,6 +223,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case(SECOND, "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "restarted", "inconclusive", "changed no stream")]
+#[case("result-4", "service", "fail", "1 never stored")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
     #[case] drill: &str,
@@ -661,10 +662,10 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 #[case::scenario_of_a_lab("newer.toml", "format = 5", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":5,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":6,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
-#[case::result("result.json", "{\"format\":4}", "report .")]
+#[case::result("result.json", "{\"format\":5}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
 #[case::matrix("matrix.json", "{\"format\":5,\"servers\":[],\"rows\":[]}", "report .")]
 #[case::earlier_matrix("matrix.json", "{\"format\":5}", "maintain merge . --against .")]
@@ -673,8 +674,8 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
     "{\"format\":5}",
     "maintain merge . --record record.json"
 )]
-#[case::runs("results.jsonl", "{\"format\":4}\n", "maintain merge .")]
-#[case::reported_runs("results.jsonl", "{\"format\":4}\n", "report .")]
+#[case::runs("results.jsonl", "{\"format\":5}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":5}\n", "report .")]
 #[case::exploration("exploration.json", "{\"format\":5}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
@@ -687,7 +688,7 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "result.json" | "results.jsonl" => 4,
+        "history.jsonl" => 6,
         "restore-test.json" => 3,
         _ => 5,
     };

@@ -113,7 +113,7 @@ async fn each_address_stays_with_its_node_and_steps_take_the_streams_of_clients(
         &["peer-remove", "victim"],
         &["wait-replicas", "OWN"],
     ]);
-    let refused = lab.call(&["purge", "OWN"]).expect_code(2).stderr;
+    let refused = lab.call(&["create-stream", "OWN"]).expect_code(2).stderr;
     assert!(refused.contains("needs a declared one"), "{refused}");
     let history = lab.call(&["history"]).expect_code(0).stdout;
     assert!(

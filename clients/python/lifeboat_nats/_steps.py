@@ -197,6 +197,169 @@ class Steps(ABC):
         }
         await self.step("wait_app", fields)
 
+    async def wait_consumed(
+        self,
+        *,
+        idle: Duration | None = None,
+        within: Duration | None = None,
+    ) -> None:
+        """Wait until your clients have acknowledged all messages of their consumers.
+
+        The step fails if the workers stall. With `delivery` in `[expect]`, the step
+        then returns, and the result names the cause.
+
+        :param idle: Time without progress after which the workers have stalled
+        [default: 35s, and longer than `ack_wait`].
+
+        :param within: Time limit for workers that make progress [default: 5m].
+        """
+        fields = {
+            "idle": duration_text(idle),
+            "within": duration_text(within),
+        }
+        await self.step("wait_consumed", fields)
+
+    async def drop_message(
+        self,
+        kind: Literal[
+            "publish",
+            "acknowledgement",
+            "delivery",
+            "worker-acknowledgement",
+            "confirmation",
+        ],
+        *,
+        stream: str | None = None,
+        after: int | None = None,
+        messages: int | None = None,
+    ) -> None:
+        """Drop the next message of a kind between your clients and the servers.
+
+        The step returns at once. The drill is inconclusive if no such message follows.
+
+        :param kind: Kind of the message.
+
+        :param stream: Stream of the message [default: any].
+
+        :param after: Number of such messages that pass first [default: 0].
+
+        :param messages: Number of messages to drop (1 to 1000000) [default: 1].
+        """
+        fields = {
+            "kind": kind,
+            "stream": stream,
+            "after": after,
+            "messages": messages,
+        }
+        await self.step("drop_message", fields)
+
+    async def delay_message(
+        self,
+        kind: Literal[
+            "publish",
+            "acknowledgement",
+            "delivery",
+            "worker-acknowledgement",
+            "confirmation",
+        ],
+        by: Duration,
+        *,
+        stream: str | None = None,
+        after: int | None = None,
+    ) -> None:
+        """Delay the next message of a kind, and all that follows it on its connection.
+
+        The step returns at once. The drill is inconclusive if no such message follows.
+
+        :param kind: Kind of the message.
+
+        :param by: Length of the delay.
+
+        :param stream: Stream of the message [default: any].
+
+        :param after: Number of such messages that pass first [default: 0].
+        """
+        fields = {
+            "kind": kind,
+            "by": duration_text(by),
+            "stream": stream,
+            "after": after,
+        }
+        await self.step("delay_message", fields)
+
+    async def disconnect_clients(
+        self,
+        *,
+        kind: Literal[
+            "publish",
+            "acknowledgement",
+            "delivery",
+            "worker-acknowledgement",
+            "confirmation",
+        ]
+        | None = None,
+        stream: str | None = None,
+        after: int | None = None,
+        duration: Duration | None = None,
+    ) -> None:
+        """Close all connections of your clients, now or at a message.
+
+        With `kind`, `stream` or `after`, the step returns at once, and the connections
+        end before that message arrives.
+
+        :param kind: Kind of the message [default: any].
+
+        :param stream: Stream of the message [default: any].
+
+        :param after: Number of such messages that pass first [default: 0].
+
+        :param duration: How long new connections get no response [default: no time].
+        """
+        fields = {
+            "kind": kind,
+            "stream": stream,
+            "after": after,
+            "for": duration_text(duration),
+        }
+        await self.step("disconnect_clients", fields)
+
+    async def begin_fault(
+        self,
+        fault: Literal[
+            "lost-publish",
+            "lost-acknowledgement",
+            "lost-delivery",
+            "lost-worker-acknowledgement",
+            "delay",
+            "disconnect",
+            "killed-leader",
+            "rolling-restart",
+            "full-restart",
+            "lost-disk",
+        ],
+    ) -> None:
+        """Let a standard fault hit the next messages of your clients.
+
+        The step returns at once. Broken servers recover in the background, and
+        `end_fault` waits for that.
+
+        :param fault: The fault.
+        """
+        fields = {
+            "fault": fault,
+        }
+        await self.step("begin_fault", fields)
+
+    async def end_fault(
+        self,
+    ) -> None:
+        """Wait until the fault of `begin_fault` has hit, and the cluster has recovered.
+
+        The drill is inconclusive if the fault has met no traffic.
+        """
+        fields = None
+        await self.step("end_fault", fields)
+
     async def kill(
         self,
         node: str,
@@ -1931,3 +2094,18 @@ class Steps(ABC):
             "for": duration_text(duration),
         }
         await self.step("expect_no_replacement", fields)
+
+
+FAULTS: tuple[str, ...] = (
+    "lost-publish",
+    "lost-acknowledgement",
+    "lost-delivery",
+    "lost-worker-acknowledgement",
+    "delay",
+    "disconnect",
+    "killed-leader",
+    "rolling-restart",
+    "full-restart",
+    "lost-disk",
+)
+"""The standard faults, for `Drill.during`."""

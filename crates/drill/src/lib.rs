@@ -46,9 +46,14 @@ pub use embedded::{
     Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, Node,
     RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
 };
-pub use lifeboat_check::checker::{AppMetrics, Coverage, Finding, FindingKind, LostRange, Metrics};
+pub use lifeboat_check::checker::{
+    AppMetrics, Coverage, DeliveryMetrics, Finding, FindingKind, LostRange, Metrics,
+};
 pub use lifeboat_check::history::{
-    LossScope, NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation,
+    DeliveryGuarantee, LossScope, NodeObservation, NodeStatus, Observation, ReplicaObservation,
+    StreamObservation,
 };
 pub use lifeboat_check::model::TestResult;
 pub use lifeboat_harness::Runtime;
+#[doc(inline)]
+pub use spec::{FAULTS, Fault};

@@ -1,10 +1,15 @@
 //! The methods of the Go client, formatted as gofmt does. The optional fields of a step are a struct.
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
+use lifeboat_drill::FAULTS;
 
 pub(super) fn file(methods: &[Method]) -> String {
     let functions: String = methods.iter().map(function).collect();
-    format!("// {NOTICE}\n\npackage lifeboat\n\nimport \"time\"\n{functions}")
+    let faults = Vec::from_iter(FAULTS.iter().map(|fault| format!("\t\"{fault}\",\n"))).concat();
+    let faults = format!(
+        "// Faults are the standard faults, for [Drill.During].\nvar Faults = []string{{\n{faults}}}\n"
+    );
+    format!("// {NOTICE}\n\npackage lifeboat\n\nimport \"time\"\n\n{faults}{functions}")
 }
 
 fn function(method: &Method) -> String {

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, quoted};
+use lifeboat_drill::FAULTS;
 
 const INDENT: &str = "        ";
 const MAX_LINE: usize = 88;
@@ -26,7 +27,11 @@ class Steps(ABC):
 "#;
 
 pub(super) fn file(methods: &[Method]) -> String {
-    format!("# {NOTICE}\n{HEAD}") + &methods.iter().map(function).collect::<String>()
+    let functions = String::from_iter(methods.iter().map(function));
+    let faults = Vec::from_iter(FAULTS.iter().map(|fault| format!("    \"{fault}\",\n"))).concat();
+    format!(
+        "# {NOTICE}\n{HEAD}{functions}\n\nFAULTS: tuple[str, ...] = (\n{faults})\n\"\"\"The standard faults, for `Drill.during`.\"\"\"\n"
+    )
 }
 
 fn function(method: &Method) -> String {
@@ -120,7 +125,13 @@ fn declaration(parameter: &Parameter, default: &str) -> String {
         Kind::MainNodes | Kind::Nodes => "str | Sequence[str]",
         Kind::Settings => "Mapping[str, object]",
     };
-    format!("{name}: {python_type}{default}")
+    match default
+        .strip_prefix(' ')
+        .filter(|_| python_type.contains('\n'))
+    {
+        Some(alternative) => format!("{name}: {python_type}\n{INDENT}{alternative}"),
+        None => format!("{name}: {python_type}{default}"),
+    }
 }
 
 fn literal(name: &str, words: &[String]) -> String {

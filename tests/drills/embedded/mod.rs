@@ -1,6 +1,7 @@
 //! Drills and restore tests as the tests of other projects run them.
 
 mod hidden;
+mod service;
 mod typed;
 
 use std::time::Duration;

@@ -6,7 +6,7 @@ use super::draft::{Draft, DraftFinding, Part};
 use super::finding::FindingKind;
 use super::index::Config;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
-use crate::history::{Lookup, OBSERVED};
+use crate::history::{Event, Lookup, OBSERVED};
 use crate::model::TestResult;
 use lifeboat_archive::model::Retention;
 
@@ -39,6 +39,8 @@ enum Cause<'a> {
     InMemory {
         stream: &'a str,
     },
+    MeantForMemory,
+    SingleReplica,
     ConsumerRecreated,
     WatcherContinued {
         app: &'a str,
@@ -55,6 +57,9 @@ impl Cause<'_> {
                 .any(|affected| affected.stream() == Some(stream)),
             Self::Purged { .. } | Self::Limited { .. } | Self::InMemory { .. } => {
                 LOSSES.contains(&finding.kind) && finding.parts.contains(part)
+            }
+            Self::MeantForMemory | Self::SingleReplica => {
+                finding.kind == FindingKind::AppLost && finding.parts.contains(part)
             }
             Self::ConsumerRecreated | Self::WatcherContinued { .. } => {
                 JUMPS.contains(&finding.kind) && finding.parts.contains(part)
@@ -86,6 +91,8 @@ impl fmt::Display for Cause<'_> {
                 f,
                 "{stream} is now stored in memory, which a restart clears. Let the runbook keep file storage"
             ),
+            Self::MeantForMemory => f.write_str("the stream is stored in memory, which a restart clears. Use file storage"),
+            Self::SingleReplica => f.write_str("the stream has one replica, which was lost with its disk. Give the stream three replicas"),
             Self::ConsumerRecreated => f.write_str(
                 "the application deleted the consumer and created it again. Keep it across restarts; in nats.go, subscribe with `Bind`, so that `Unsubscribe` and `Drain` do not delete it",
             ),
@@ -113,7 +120,10 @@ pub(super) fn put_first(model: &Model<'_>, report: &mut Draft) {
     };
     for check in model.streams() {
         let stream = check.stream.name;
-        if let Some(cause) = omission(check).or_else(|| removal(check)) {
+        if let Some(cause) = omission(check)
+            .or_else(|| removal(check))
+            .or_else(|| weak_storage(check))
+        {
             explain(Part::Stream(stream.to_owned()), cause);
             continue;
         }
@@ -157,6 +167,26 @@ fn removal(check: StreamCheck<'_>) -> Option<Cause<'_>> {
     }
     (is_in_memory(found) && !is_meant_for_memory(check) && check.state.lives.has_restarted())
         .then_some(Cause::InMemory { stream })
+}
+
+/// Blames the settings that a service has chosen. In the drill of a runbook, the recovery has to make up for them.
+fn weak_storage(check: StreamCheck<'_>) -> Option<Cause<'_>> {
+    let index = check.index;
+    if index.service.expected.is_none()
+        || index.faults.is_empty()
+        || !check.has_unexpected_loss()
+        || !check.stream.restores.is_empty()
+    {
+        return None;
+    }
+    let has_lost_disk = index.faults.iter().any(|fault| {
+        matches!(&index.events[fault.start_event].event, Event::FaultStarted { fault, .. } if fault.ends_with("wipe"))
+    });
+    if is_meant_for_memory(check) {
+        Some(Cause::MeantForMemory)
+    } else {
+        (has_lost_disk && check.stream_rules.replicas == 1).then_some(Cause::SingleReplica)
+    }
 }
 
 fn is_meant_for_memory(check: StreamCheck<'_>) -> bool {

@@ -1,12 +1,13 @@
 //! Checkers: pure functions from the history of a drill to findings and metrics. They can be repeated on any
 //! recorded history.
 //!
-//! `index` groups the events, `state` replays them into a model, and `checks`, `apps`, `metrics` and `coverage` read that.
+//! `index` groups the events, `state` replays them into a model, and `checks`, `apps`, `delivery`, `metrics` and `coverage` read that.
 
 mod apps;
 mod causes;
 mod checks;
 mod coverage;
+mod delivery;
 mod draft;
 mod finding;
 mod history_file;
@@ -20,6 +21,7 @@ mod verdict;
 
 pub use apps::{AppMetrics, LostRange};
 pub use coverage::Coverage;
+pub use delivery::DeliveryMetrics;
 pub use finding::{CheckReport, Finding, FindingKind, Metrics};
 pub use metrics::{LostMessage, StreamLosses, WriteOutage};
 pub use record::RunRecord;

@@ -12,13 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use super::apps::AppMetrics;
 use super::coverage::Coverage;
+use super::delivery::DeliveryMetrics;
 use super::draft::{Draft, DraftFinding, Part};
 use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
 use super::metrics::RecoveryMetrics;
 use super::rules::Rules;
 use super::state::{Model, StreamCheck};
-use super::{apps, causes, checks, coverage, metrics};
+use super::{apps, causes, checks, coverage, delivery, metrics};
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, TestResult};
 use lifeboat_archive::model::count;
@@ -32,6 +33,8 @@ pub struct Details {
     pub recovery: Option<RecoveryMetrics>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub apps: Vec<AppMetrics>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<DeliveryMetrics>,
     pub coverage: Vec<Coverage>,
 }
 
@@ -56,6 +59,8 @@ pub fn judge(model: &Model<'_>) -> Checked {
     let mut report = Draft::default();
     check_steps(model.index.events, &mut report);
     check_scope(model, &mut report);
+    // Its findings name the mistakes of clients, so they precede others of their kind.
+    let delivery = delivery::check(model, &mut report);
     checks::check(model, &mut report);
     let apps = apps::check(model, &mut report);
     let recovery = Some(metrics::check(model, &mut report));
@@ -71,6 +76,7 @@ pub fn judge(model: &Model<'_>) -> Checked {
         Details {
             recovery,
             apps,
+            delivery,
             coverage,
         },
     )
@@ -81,6 +87,9 @@ fn check_scope(model: &Model<'_>, report: &mut Draft) {
     let (rules, index) = (model.rules, model.index);
     for text in &index.out_of_scope {
         report.drill().mention(FindingKind::OutOfScope, text);
+    }
+    if index.service.may_be_idle {
+        return;
     }
     let is_unjudged = |name: &String| {
         model

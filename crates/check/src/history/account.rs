@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::outcome::PubAck;
+use super::service::ServiceFact;
 use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
 
 /// A fact about the streams and consumers of the account.
@@ -163,6 +164,9 @@ pub enum AccountFact {
         /// What and why.
         text: String,
     },
+    /// A fact about the work of the applications.
+    #[doc(hidden)]
+    Service(ServiceFact),
 }
 
 /// A stream as the scenario declares it, changed by its steps and its expectations.

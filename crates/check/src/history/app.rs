@@ -75,6 +75,18 @@ pub enum AppEvent {
         /// The configuration.
         config: Map<String, Value>,
     },
+    /// It published to the subject of a stream, and asked for no acknowledgement.
+    #[doc(hidden)]
+    Sent(AppPublish),
+    /// Its last response to a delivery was a `+TERM`.
+    #[doc(hidden)]
+    Terminated(AppAck),
+    /// A fault kept a delivery from it.
+    #[doc(hidden)]
+    DeliveryDropped(AppDelivery),
+    /// It asked a server to reset a consumer, and the server did not refuse.
+    #[doc(hidden)]
+    ConsumerReset(AppReset),
 }
 
 impl AppEvent {
@@ -198,6 +210,17 @@ pub struct AppAck {
     /// Whether the consumer is done with the message. Otherwise the application rejected it, or needs more time.
     #[doc(hidden)]
     pub is_final: bool,
+}
+
+/// A request that moves a consumer back or forward.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct AppReset {
+    pub consumer: AppConsumer,
+    /// The next sequence to deliver. With 0, the consumer returns to its ack floor.
+    pub sequence: u64,
+    /// Deliveries can overtake the response.
+    pub sent_at_us: u64,
 }
 
 /// Messages that a purge, a deletion or a rollup may have removed.

@@ -12,6 +12,7 @@ mod observation;
 mod outcome;
 mod outside;
 mod packed;
+mod service;
 mod timed_event;
 mod wire;
 
@@ -37,4 +38,7 @@ pub use outside::OutsideOperation;
 #[doc(hidden)]
 pub use outside::{Inventory, OBSERVED};
 pub(crate) use packed::number_of;
+pub use service::DeliveryGuarantee;
 pub use timed_event::TimedEvent;
+#[doc(hidden)]
+pub use {app::AppReset, service::ServiceFact};

@@ -74,9 +74,9 @@ findings! {
     WrongRead, "wrong-read", Always,
         "A client read a value from a bucket, and it was not the last acknowledged value.";
     Redelivered, "redelivered", Always,
-        "A consumer received a message again although its acknowledgement was confirmed.";
+        "A consumer received a message again although its acknowledgement was confirmed. With `delivery`, also: a message was processed twice.";
     Undelivered, "undelivered", No,
-        "A consumer never receives a message that the stream holds.";
+        "A consumer never receives a message that the stream holds. With `delivery`, also: a message was given up, or acknowledged without its work.";
     Position, "position", No,
         "The position of a consumer does not match its acknowledgements, so it repeats or skips messages.";
     TooSlow, "too-slow", No,
@@ -108,9 +108,9 @@ findings! {
     Destroyed, "destroyed", No,
         "The recovery destroyed more messages than `max_destroyed` allows. They were acknowledged after the fault, or had survived it.";
     AppLost, "app-lost", UnlessLossExpected,
-        "A stream acknowledged messages of an application, and no replica stores them.";
+        "A stream acknowledged messages of an application, and no replica stores them. With `delivery`, also: an application sent messages that were never stored.";
     AppStalled, "app-stalled", No,
-        "An application did not reconnect, publish or consume in time after the last step.";
+        "An application did not reconnect, publish or consume in time after the last step. With `delivery`, also: messages still wait for a worker.";
     AppExited, "app-exited", No,
         "The command of an application ended, although the drill did not stop it.";
     LostUpdate, "lost-update", Always,

@@ -20,4 +20,5 @@ pub use {
     consumer_rules::ConsumerRules,
     rejection::is_stream_full,
     routing::{Routing, Transform, intersection, matches},
+    stream_source::is_bucket,
 };

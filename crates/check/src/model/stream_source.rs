@@ -32,3 +32,8 @@ impl StreamSource {
         *self == Self::Publishers
     }
 }
+
+/// Whether a stream is a key-value bucket or an object bucket, according to its name.
+pub fn is_bucket(stream: &str) -> bool {
+    stream.starts_with("KV_") || stream.starts_with("OBJ_")
+}

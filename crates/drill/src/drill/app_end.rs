@@ -1,4 +1,4 @@
-//! Waits until the applications work after the last step, and reads the streams that only they use.
+//! Waits until the applications work after the last step.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -6,15 +6,12 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
-use lifeboat_harness::StreamMembers;
 use lifeboat_wait::{Probe, until};
 
-use super::absence::is_stream_absent;
-use super::final_read::{PATIENCE, SettledStream, record_bounds};
-use super::replica_read_api;
+use super::final_read::patience;
 use crate::checker::{Activity, SilentConsumer};
-use crate::environment::{App, DrillContext, has_copied_all, replicas_equal, running_members};
-use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event};
+use crate::environment::{App, DrillContext};
+use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, Event, ServiceFact};
 
 /// A consumer without a backlog gets this time to have one, because publishers may just be resuming.
 const QUIET: Duration = Duration::from_secs(2);
@@ -27,6 +24,7 @@ const PARALLEL_REQUESTS: usize = 16;
 
 /// Gives the applications time to show that they work, and then stops them.
 pub(super) async fn finish_apps(context: &DrillContext<'_>) {
+    finish_service(context).await;
     // After a failed step, the cluster may be in no state to serve them.
     if !context.apps.all().is_empty() && context.intent.lock().is_finished() {
         let listener = &context.recorder.listener;
@@ -34,6 +32,24 @@ pub(super) async fn finish_apps(context: &DrillContext<'_>) {
         join_all(context.apps.all().iter().map(|app| await_app(context, app))).await;
     }
     context.apps.end().await;
+}
+
+/// Ends the faults of the applications, and lets their workers finish.
+async fn finish_service(context: &DrillContext<'_>) {
+    let mut outcome = context.end_fault().await;
+    if !context.apps.all().is_empty() {
+        context.record_service(ServiceFact::StepsEnded);
+    }
+    let has_failed = context.intent.lock().has_failed_step();
+    if outcome.is_ok() && !has_failed && context.intent.lock().is_finished() {
+        outcome = context.finish_work().await;
+    }
+    context.end_client_faults();
+    if let Err(error) = outcome {
+        context.record(Event::DrillAborted {
+            reason: error.reason().to_owned(),
+        });
+    }
 }
 
 async fn await_app(context: &DrillContext<'_>, app: &App) {
@@ -78,7 +94,7 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
 
 /// Records the settings of a consumer, and up to which sequence it is done.
 async fn record_ack_floor(context: &DrillContext<'_>, app: &App, name: AppConsumer) {
-    let found = until(PATIENCE, || async {
+    let found = until(patience(context), || async {
         let Ok(connection) = context.connection().await else {
             return Probe::Pending(String::from("no connection"));
         };
@@ -135,93 +151,4 @@ async fn backlog(context: &DrillContext<'_>, silent: &SilentConsumer) -> Backlog
         }
         Err(error) => Backlog::Unknown(error.to_string()),
     }
-}
-
-/// Reads the streams that applications use and that are not `declared`, like those in memory.
-pub(super) async fn read_app_streams(context: &DrillContext<'_>, declared: &[SettledStream]) {
-    // They still run if the drill was aborted. It then reads no stream.
-    context.apps.end().await;
-    if declared.is_empty() && !context.setup.streams.is_empty() {
-        return;
-    }
-    let mut streams = BTreeMap::new();
-    for app in context.apps.all() {
-        let names = app.activity(|activity| activity.streams.clone());
-        streams.extend(names.into_iter().map(|name| (name, app.clone())));
-    }
-    streams.retain(|name, _| declared.iter().all(|stream| stream.spec.name != *name));
-    let reads = streams.iter().map(async |(stream, app)| {
-        if let Err(reason) = read_stream(context, stream, app).await {
-            context.note(format!("{stream} could not be read: {reason}"));
-        }
-    });
-    join_all(reads).await;
-}
-
-async fn read_stream(context: &DrillContext<'_>, stream: &str, app: &App) -> Result<(), String> {
-    let connection = context.connection().await;
-    let connection = connection.map_err(|error| error.reason().to_owned())?;
-    let found = until(PATIENCE, || async {
-        match connection.stream_info(stream).await {
-            Ok(info) => match context.cluster().stream_members(stream).await {
-                Ok(members) if members.leader.is_some() => {
-                    Probe::Ready(Some((members, info.config)))
-                }
-                Ok(_) => Probe::Pending(String::from("it has no leader")),
-                Err(error) => Probe::Pending(error.to_string()),
-            },
-            Err(error)
-                if error.is_stream_not_found() && is_stream_absent(context, stream).await =>
-            {
-                Probe::Ready(None)
-            }
-            Err(error) => Probe::Pending(error.to_string()),
-        }
-    });
-    let name = stream.to_owned();
-    let Some((members, config)) = found.await.map_err(|timed_out| timed_out.to_string())? else {
-        context.record(Event::StreamMissing { stream: name });
-        return Ok(());
-    };
-    let nodes = running_members(context.cluster(), &members);
-    let expected = (context.setup.expected_replicas).or(config["num_replicas"].as_u64());
-    let config = config.as_object().cloned().unwrap_or_default();
-    // The checker reports copies that stay behind, and replicas that stay different.
-    let _caught_up = until(PATIENCE, || has_copied_all(&connection, stream, &config)).await;
-    app.record(AppEvent::StreamFound {
-        stream: name,
-        config,
-    });
-    let _equal = until(PATIENCE, || replicas_equal(context.cluster(), stream)).await;
-    record_bounds(context, stream).await;
-    replica_read_api::read(context, stream, &nodes).await;
-    if expected.is_some_and(|expected| (nodes.len() as u64) < expected) {
-        record_missing_replica(context, stream, &members, &nodes);
-    }
-    Ok(())
-}
-
-/// Keeps a stream from passing with fewer replicas than it should have.
-fn record_missing_replica(
-    context: &DrillContext<'_>,
-    stream: &str,
-    members: &StreamMembers,
-    running: &[String],
-) {
-    let stopped = members
-        .all()
-        .into_iter()
-        .find(|node| !running.contains(node));
-    let (node, reason) = match stopped {
-        Some(node) => (node, "its server does not run"),
-        None => (String::from("a removed node"), "no node has replaced it"),
-    };
-    context.record(Event::ReplicaUnreadable {
-        stream: stream.to_owned(),
-        node,
-        reason: format!(
-            "{reason}; if that is intended, set `replicas = {}` in [expect]",
-            running.len()
-        ),
-    });
 }

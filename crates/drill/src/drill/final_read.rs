@@ -39,19 +39,20 @@ pub(super) struct SettledStream {
     pub(super) is_missing: bool,
 }
 
+pub(super) fn patience(context: &DrillContext<'_>) -> Duration {
+    match context.intent.lock().has_failed_step() {
+        true => PATIENCE_AFTER_FAILURE,
+        false => PATIENCE,
+    }
+}
+
 /// Waits until the replicas of each stream are equal, and returns which nodes hold them. If they do not become equal
 /// within [`PATIENCE`], or [`CLEANUP_PATIENCE`] for consumed messages, the checkers find it in their content.
 pub(super) async fn settle(
     context: &DrillContext<'_>,
     streams: &[StreamSpec],
 ) -> Vec<SettledStream> {
-    let has_failed = context.intent.lock().has_failed_step();
-    let deadline = Instant::now()
-        + if has_failed {
-            PATIENCE_AFTER_FAILURE
-        } else {
-            PATIENCE
-        };
+    let deadline = Instant::now() + patience(context);
     // A drill can end before the step that creates a stream.
     let created = streams
         .iter()

@@ -147,6 +147,14 @@ impl<'c, 'a> Lab<'c, 'a> {
                     let _received = saved.send(());
                 }
                 LabCommand::Doubt(reason) => self.context.record(Event::DrillAborted { reason }),
+                LabCommand::Report { fact, recorded } => {
+                    self.context.record_service(fact);
+                    let _received = recorded.send(());
+                }
+                LabCommand::FailTest => {
+                    has_failed = true;
+                    self.context.intent.lock().fail_test();
+                }
                 LabCommand::Observe(response) => drop(response.send(self.context.poll().await)),
                 LabCommand::AddClient { spec, response } => {
                     drop(response.send(self.add_client(&spec).await));
@@ -173,9 +181,8 @@ impl<'c, 'a> Lab<'c, 'a> {
 
     async fn step(&mut self, text: &str) -> Result<StepEnd, Diagnostic> {
         let mut typed = TypedStep::parse(text)?;
-        let mut client_streams = self.context.followed_streams();
-        client_streams.retain(|name| self.context.stream(name).is_err());
-        self.recorder.set_client_streams(client_streams);
+        self.recorder
+            .set_client_streams(self.context.client_streams());
         self.recorder.check_step(&typed)?;
         let idle = self.idle_since.elapsed();
         let number = self.channels.state.borrow().steps.len() + 1;

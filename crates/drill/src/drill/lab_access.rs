@@ -48,7 +48,7 @@ pub(super) async fn admit_guests(
             return Ok(None);
         }
     };
-    let guests = Guests::bind(context.cluster(), declarations, &context.recorder.history).await;
+    let guests = Guests::bind(context.cluster(), declarations, context.apps.wiring.clone()).await;
     let guests = Arc::new(guests.map_err(describe_failure)?);
     context.apps.admit(Arc::clone(&guests));
     Ok(Some(guests))

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::lab_access::LabAccess;
 use crate::environment::LoadCounters;
-use crate::history::{Observation, StepResult};
+use crate::history::{Observation, ServiceFact, StepResult};
 use crate::scenario::ScenarioRecorder;
 use crate::spec::{AppSpec, Diagnostic, NodeSelector};
 
@@ -35,6 +35,13 @@ pub enum LabCommand {
     SaveLogs(std::sync::mpsc::SyncSender<()>),
     /// Makes the result inconclusive, for this reason.
     Doubt(String),
+    /// Records what a test reports about its service.
+    Report {
+        fact: ServiceFact,
+        recorded: oneshot::Sender<()>,
+    },
+    /// Shortens the final waits, because the test has failed anyway.
+    FailTest,
     End,
 }
 

@@ -5,6 +5,7 @@ mod absence;
 mod account_probe;
 mod account_read;
 mod app_end;
+mod app_streams;
 mod cleanup;
 mod consumer_probe;
 mod drain;

@@ -1,5 +1,5 @@
-//! Reads replicas through the API, where they are in memory or only applications use them: the leader's messages, and the counters of the
-//! other replicas.
+//! Reads replicas through the API, where their disks can't be compared: the leader's messages, and the counters of the other
+//! replicas.
 
 use futures_util::StreamExt as _;
 

@@ -8,7 +8,8 @@ use lifeboat_harness::ServerBinary;
 
 use super::account_probe::probe_account;
 use super::account_read::read_account;
-use super::app_end::{finish_apps, read_app_streams};
+use super::app_end::finish_apps;
+use super::app_streams::read_app_streams;
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
 use super::script::Script;
@@ -133,7 +134,7 @@ impl Stage<'_> {
                 Vec::new()
             }
         };
-        read_app_streams(&context, &streams).await;
+        let app_streams = read_app_streams(&context, &streams).await;
         let correct = Box::pin(read_account(&context, &streams)).await;
         let is_on_disks = |stream: &SettledStream| clusters.is_on_readable_disks(&stream.spec);
         for stream in (streams.iter()).filter(|one| !one.is_missing && !is_on_disks(one)) {
@@ -143,6 +144,7 @@ impl Stage<'_> {
         // A server that exited on its own was not part of the scenario.
         check_exits(&context).await.unwrap_or_else(abort);
         streams.retain(is_on_disks);
+        streams.extend(app_streams);
         // Pods take long to stop.
         if streams.is_empty() && setup.is_on_kubernetes() {
             return Ok(());
@@ -224,6 +226,7 @@ async fn run_script(
         streams = Box::pin(under_workload) => return streams,
         node = hang => node,
         never = polling => never,
+        never = Box::pin(context.serve_faults()) => never,
     };
     context.cancel_transfers();
     // The other replicas often hang too, and would not shut down.

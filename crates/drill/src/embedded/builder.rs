@@ -11,7 +11,7 @@ use super::options::{Options, option_setters};
 use super::running::RunningDrill;
 use super::stream::Stream;
 use super::values::{duration, number, path};
-use crate::history::LossScope;
+use crate::history::{DeliveryGuarantee, LossScope};
 
 /// The cluster, the streams and the expectations of a drill.
 ///
@@ -102,8 +102,12 @@ impl DrillBuilder {
 
     /// Expects these acknowledged messages to be lost, and no others. A restore needs [`LossScope::AfterBackup`].
     pub fn expect_lost(self, lost: LossScope) -> Self {
-        let name = Value::try_from(lost).unwrap_or_else(|error| error.to_string().into());
-        self.with(&["expect", "lost"], name)
+        self.with(&["expect", "lost"], word(lost))
+    }
+
+    /// Fails unless the [clients](RunningDrill::client) store and process each message that they send this often.
+    pub fn expect_delivery(self, guarantee: DeliveryGuarantee) -> Self {
+        self.with(&["expect", "delivery"], word(guarantee))
     }
 
     /// Fails if streams, consumers and applications do not work again this long after the first fault.
@@ -171,6 +175,11 @@ impl DrillBuilder {
         }
         self
     }
+}
+
+/// Returns a variant as scenario files spell it.
+fn word(variant: impl serde::Serialize) -> Value {
+    Value::try_from(variant).unwrap_or_else(|error| error.to_string().into())
 }
 
 fn merge(table: &mut Table, addition: Table) {

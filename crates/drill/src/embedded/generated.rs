@@ -107,6 +107,101 @@ impl RunningDrill {
         self.run_step("wait_app", options.0.text("app", app)).await
     }
 
+    /// Wait until your clients have acknowledged all messages of their consumers.
+    ///
+    /// The step fails if the workers stall. With `delivery` in `[expect]`, the step
+    /// then returns, and the result names the cause.
+    pub async fn wait_consumed(&mut self) -> Result {
+        self.run_step("wait_consumed", Fields::default()).await
+    }
+
+    /// Wait until your clients have acknowledged all messages of their consumers.
+    ///
+    /// The step fails if the workers stall. With `delivery` in `[expect]`, the step
+    /// then returns, and the result names the cause.
+    pub async fn wait_consumed_with(&mut self, options: WaitConsumedOptions) -> Result {
+        self.run_step("wait_consumed", options.0).await
+    }
+
+    /// Drop the next message of a kind between your clients and the servers.
+    ///
+    /// The step returns at once. The drill is inconclusive if no such message follows.
+    ///
+    /// `kind`: Kind of the message. One of "publish", "acknowledgement", "delivery",
+    /// "worker-acknowledgement", "confirmation".
+    pub async fn drop_message(&mut self, kind: &str) -> Result {
+        self.run_step("drop_message", Fields::default().text("kind", kind)).await
+    }
+
+    /// Drop the next message of a kind between your clients and the servers.
+    ///
+    /// The step returns at once. The drill is inconclusive if no such message follows.
+    ///
+    /// `kind`: Kind of the message. One of "publish", "acknowledgement", "delivery",
+    /// "worker-acknowledgement", "confirmation".
+    pub async fn drop_message_with(&mut self, kind: &str, options: DropMessageOptions) -> Result {
+        self.run_step("drop_message", options.0.text("kind", kind)).await
+    }
+
+    /// Delay the next message of a kind, and all that follows it on its connection.
+    ///
+    /// The step returns at once. The drill is inconclusive if no such message follows.
+    ///
+    /// `kind`: Kind of the message. One of "publish", "acknowledgement", "delivery",
+    /// "worker-acknowledgement", "confirmation".
+    ///
+    /// `by`: Length of the delay.
+    pub async fn delay_message(&mut self, kind: &str, by: Duration) -> Result {
+        self.run_step("delay_message", Fields::default().text("kind", kind).duration("by", by)).await
+    }
+
+    /// Delay the next message of a kind, and all that follows it on its connection.
+    ///
+    /// The step returns at once. The drill is inconclusive if no such message follows.
+    ///
+    /// `kind`: Kind of the message. One of "publish", "acknowledgement", "delivery",
+    /// "worker-acknowledgement", "confirmation".
+    ///
+    /// `by`: Length of the delay.
+    pub async fn delay_message_with(&mut self, kind: &str, by: Duration, options: DelayMessageOptions) -> Result {
+        self.run_step("delay_message", options.0.text("kind", kind).duration("by", by)).await
+    }
+
+    /// Close all connections of your clients, now or at a message.
+    ///
+    /// With `kind`, `stream` or `after`, the step returns at once, and the connections
+    /// end before that message arrives.
+    pub async fn disconnect_clients(&mut self) -> Result {
+        self.run_step("disconnect_clients", Fields::default()).await
+    }
+
+    /// Close all connections of your clients, now or at a message.
+    ///
+    /// With `kind`, `stream` or `after`, the step returns at once, and the connections
+    /// end before that message arrives.
+    pub async fn disconnect_clients_with(&mut self, options: DisconnectClientsOptions) -> Result {
+        self.run_step("disconnect_clients", options.0).await
+    }
+
+    /// Let a standard fault hit the next messages of your clients.
+    ///
+    /// The step returns at once. Broken servers recover in the background, and
+    /// `end_fault` waits for that.
+    ///
+    /// `fault`: The fault. One of "lost-publish", "lost-acknowledgement",
+    /// "lost-delivery", "lost-worker-acknowledgement", "delay", "disconnect",
+    /// "killed-leader", "rolling-restart", "full-restart", "lost-disk".
+    pub async fn begin_fault(&mut self, fault: &str) -> Result {
+        self.run_step("begin_fault", Fields::default().text("fault", fault)).await
+    }
+
+    /// Wait until the fault of `begin_fault` has hit, and the cluster has recovered.
+    ///
+    /// The drill is inconclusive if the fault has met no traffic.
+    pub async fn end_fault(&mut self) -> Result {
+        self.run_step("end_fault", Fields::default()).await
+    }
+
     /// Kill a server with SIGKILL, as a crash does.
     ///
     /// On Kubernetes, it starts again in its pod. As the first process of its
@@ -1480,6 +1575,111 @@ impl WaitAppOptions {
     /// Time limit [default: 60s].
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::wait_consumed_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct WaitConsumedOptions(Fields);
+
+impl WaitConsumedOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Time without progress after which the workers have stalled [default: 35s, and
+    /// longer than `ack_wait`].
+    pub fn idle(self, idle: Duration) -> Self {
+        Self(self.0.duration("idle", idle))
+    }
+
+    /// Time limit for workers that make progress [default: 5m].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::drop_message_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DropMessageOptions(Fields);
+
+impl DropMessageOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Stream of the message [default: any].
+    pub fn stream(self, stream: &str) -> Self {
+        Self(self.0.text("stream", stream))
+    }
+
+    /// Number of such messages that pass first [default: 0].
+    pub fn after(self, after: u64) -> Self {
+        Self(self.0.number("after", after))
+    }
+
+    /// Number of messages to drop (1 to 1000000) [default: 1].
+    pub fn messages(self, messages: u64) -> Self {
+        Self(self.0.number("messages", messages))
+    }
+}
+
+/// The options of [`RunningDrill::delay_message_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DelayMessageOptions(Fields);
+
+impl DelayMessageOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Stream of the message [default: any].
+    pub fn stream(self, stream: &str) -> Self {
+        Self(self.0.text("stream", stream))
+    }
+
+    /// Number of such messages that pass first [default: 0].
+    pub fn after(self, after: u64) -> Self {
+        Self(self.0.number("after", after))
+    }
+}
+
+/// The options of [`RunningDrill::disconnect_clients_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DisconnectClientsOptions(Fields);
+
+impl DisconnectClientsOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Kind of the message [default: any]. One of "publish", "acknowledgement",
+    /// "delivery", "worker-acknowledgement", "confirmation".
+    pub fn kind(self, kind: &str) -> Self {
+        Self(self.0.text("kind", kind))
+    }
+
+    /// Stream of the message [default: any].
+    pub fn stream(self, stream: &str) -> Self {
+        Self(self.0.text("stream", stream))
+    }
+
+    /// Number of such messages that pass first [default: 0].
+    pub fn after(self, after: u64) -> Self {
+        Self(self.0.number("after", after))
+    }
+
+    /// How long new connections get no response [default: no time].
+    pub fn duration(self, duration: Duration) -> Self {
+        Self(self.0.duration("for", duration))
     }
 }
 

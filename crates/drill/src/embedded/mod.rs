@@ -15,6 +15,7 @@ mod progress;
 mod restore_test;
 mod results;
 mod running;
+mod service;
 mod step_fields;
 mod steps;
 mod stream;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::error::{ErrorKind, Result};
-use crate::checker::{AppMetrics, Coverage, Details, Finding, Metrics, RunRecord};
+use crate::checker::{AppMetrics, Coverage, DeliveryMetrics, Details, Finding, Metrics, RunRecord};
 use crate::model::{TestResult, quote_path};
 use crate::restore_test::RestoreTest as Record;
 use crate::summary::{restore_test_text, runs_text};
@@ -67,6 +67,11 @@ impl DrillResult {
         &self.1.apps
     }
 
+    /// What has become of the messages that applications and clients have sent. `None` unless all their traffic was recorded.
+    pub fn delivery(&self) -> Option<&DeliveryMetrics> {
+        self.1.delivery.as_ref()
+    }
+
     /// What was checked of each stream, consumer and application, and what was not.
     pub fn coverage(&self) -> &[Coverage] {
         &self.1.coverage
@@ -114,8 +119,14 @@ impl DrillResult {
             }
             false => "",
         };
+        // Test runners repeat the first line in their summary.
+        let tests_service = self
+            .delivery()
+            .is_some_and(|delivery| delivery.expected.is_some());
+        let worst = self.findings().first().filter(|_| tests_service);
+        let headline = worst.map_or("the drill did not pass", |finding| &finding.text);
         Err(ErrorKind::of_unexpected(self.result()).error(format!(
-            "the drill did not pass\n{self}\n{limit}replay: lifeboat drill run {file} --seed {seed} --server-version {version}"
+            "{headline}\n{self}\n{limit}replay: lifeboat drill run {file} --seed {seed} --server-version {version}"
         )))
     }
 }

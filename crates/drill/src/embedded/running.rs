@@ -248,6 +248,15 @@ impl RunningDrill {
         self.end().await
     }
 
+    /// Makes [`Self::finish`] quick, because the test has failed anyway. The remaining steps do not run.
+    #[doc(hidden)]
+    pub async fn fail_test(&mut self) {
+        if let Some(step) = std::mem::take(&mut self.planned).front() {
+            self.skip(step, "the test had failed");
+        }
+        let _sent = self.commands.send(LabCommand::FailTest).await;
+    }
+
     /// Returns a name for a backup or a copy.
     pub(super) fn new_name(&mut self, kind: &str) -> String {
         self.names += 1;
@@ -260,7 +269,7 @@ impl RunningDrill {
         result.await?.map_err(ErrorKind::Invalid.wrap())
     }
 
-    async fn request<T>(
+    pub(super) async fn request<T>(
         &self,
         command: impl FnOnce(oneshot::Sender<T>) -> LabCommand,
     ) -> Result<T> {

@@ -57,7 +57,13 @@ impl DrillContext<'_> {
             authority.transpose().map_err(|error| error.to_string())?,
         );
         let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
-        let app = App::bind(spec, addresses.unwrap_or(1), login, &self.recorder.history).await;
+        let app = App::bind(
+            spec,
+            addresses.unwrap_or(1),
+            login,
+            self.apps.wiring.clone(),
+        )
+        .await;
         let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
         let app = Arc::new(app.map_err(|error| error.to_string())?);
         self.apps.add(Arc::clone(&app));

@@ -106,6 +106,7 @@ impl DrillContext<'_> {
         backup: &str,
         fields: Map<String, Value>,
     ) {
+        self.follow_change(stream, &fields);
         self.intent.lock().begin_restore(stream, backup, fields);
         self.record(Event::RestoreStarted {
             stream: stream.to_owned(),

@@ -1,6 +1,6 @@
 //! The state of a drill that its steps share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use lifeboat_harness::{Cluster, Error as HarnessError, Node};
@@ -12,11 +12,11 @@ use super::continuous_backup::ContinuousBackup;
 use super::intent::Intent;
 use super::locked::Locked;
 use super::outside_state::Outside;
-use super::state::{Backups, NodeNames, Numbers, Promotions, StuckConsumers};
+use super::state::{Backups, NodeNames, Numbers, Promotions, ServiceTest, StuckConsumers};
 use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
 use super::workload::Recorder;
-use crate::history::{Event, Observation};
+use crate::history::{AccountFact, Event, Observation, ServiceFact};
 use crate::spec::{ClusterSpec, NodeSelector, Setup, StreamSpec};
 
 pub(crate) struct DrillContext<'a> {
@@ -25,8 +25,11 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) artifacts: &'a Artifacts,
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
+    /// The publishers that steps have needed for the streams of clients.
+    pub(super) client_publishers: Locked<BTreeMap<String, Publisher>>,
     pub(crate) continuous: ContinuousBackup,
     pub(crate) apps: Apps,
+    pub(super) service: Locked<ServiceTest>,
     pub(crate) names: NodeNames,
     pub(crate) backups: Backups,
     pub(crate) promotions: Promotions,
@@ -74,10 +77,12 @@ impl<'a> DrillContext<'a> {
             setup,
             clusters,
             artifacts,
+            apps: Apps::new(&setup.streams, &recorder.history),
             recorder,
             publishers,
+            client_publishers: Locked::default(),
             continuous: ContinuousBackup::default(),
-            apps: Apps::default(),
+            service: Locked::default(),
             names: NodeNames::default(),
             backups: Backups::default(),
             promotions: Promotions::default(),
@@ -128,6 +133,12 @@ impl<'a> DrillContext<'a> {
         for fact in changes {
             self.recorder.record(Event::Account { fact });
         }
+    }
+
+    pub(crate) fn record_service(&self, fact: ServiceFact) {
+        self.record(Event::Account {
+            fact: AccountFact::Service(fact),
+        });
     }
 
     /// The number of recorded changes. It shows whether a failed step has changed something.

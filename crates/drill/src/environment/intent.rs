@@ -332,6 +332,11 @@ impl Intent {
         self.has_failed_step
     }
 
+    /// Shortens the final waits, as after a failed step.
+    pub(crate) fn fail_test(&mut self) {
+        self.has_failed_step = true;
+    }
+
     /// Whether all steps succeeded.
     pub(crate) fn is_finished(&self) -> bool {
         !self.is_unfinished

@@ -6,11 +6,13 @@ mod apps;
 mod artifacts;
 mod background_transfers;
 mod backups;
+mod client_streams;
 mod clusters;
 mod commands;
 mod config_check;
 mod consumer_intents;
 mod consumer_requests;
+mod consumption;
 mod context;
 #[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]
 mod continuous_backup;
@@ -23,6 +25,7 @@ mod node_selection;
 mod observation;
 mod operation;
 mod outside_state;
+mod patience;
 mod progress_checker;
 #[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
 mod release;
@@ -34,7 +37,7 @@ mod stream_creation;
 mod stream_update;
 mod workload;
 
-pub(crate) use apps::{App, Declarations, Guests};
+pub(crate) use apps::{Aim, App, Declarations, Effect, Guests};
 pub(crate) use artifacts::Artifacts;
 pub use artifacts::ArtifactsError;
 pub(crate) use background_transfers::{Transfer, TransferResult};
@@ -47,6 +50,7 @@ pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 
 pub(crate) use consumer_requests::ConsumerRequests;
+pub(crate) use consumption::CONSUMED_WITHIN;
 pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
@@ -56,6 +60,7 @@ pub(crate) use observation::{
     running_members,
 };
 pub(crate) use operation::Operation;
+pub(crate) use patience::wait_at_most;
 pub(crate) use progress_checker::ProgressChecker;
 #[cfg(feature = "kubernetes")]
 pub(crate) use release::{KubeContext, Release, charts_of, check_charts};

@@ -1,6 +1,6 @@
 //! The fields of a scenario file, and the checks that turn them into a [`Scenario`].
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use serde::Deserialize;
 use super::upgrade::Upgraded;
 use crate::spec::{
     AppTable, At, ClusterTable, ContextTarget, Definitions, Effects, ExpectTable, Expectations,
-    MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamTable, WorkloadTable,
-    resolve_contexts, resolve_streams,
+    MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamSpec, StreamTable,
+    WorkloadTable, resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;
 
@@ -41,7 +41,7 @@ pub(super) struct File {
     defined: Option<Arc<Definitions>>,
     /// See [`LabKnowledge::client_streams`].
     #[serde(skip)]
-    client_streams: BTreeSet<String>,
+    client_streams: Vec<StreamSpec>,
     /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
     #[serde(default)]
     contexts: BTreeMap<At<String>, ContextTarget>,
@@ -74,7 +74,7 @@ pub(super) struct LabKnowledge {
     /// The definitions at the start. Their files can change while a lab runs.
     pub(super) definitions: Option<Arc<Definitions>>,
     /// The streams that its clients have created.
-    pub(super) client_streams: BTreeSet<String>,
+    pub(super) client_streams: Vec<StreamSpec>,
 }
 
 /// A scenario that was checked.
@@ -313,6 +313,7 @@ impl File {
         )?;
         Ok(Setup {
             expected_replicas: replicas,
+            checks_delivery: self.expect.delivery.is_some(),
             workload: self.workload.resolve(&streams)?,
             cluster,
             contexts: resolve_contexts(&self.contexts, recovery.is_some())?,

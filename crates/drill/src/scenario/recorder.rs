@@ -1,6 +1,5 @@
 //! Records the steps of a lab as a scenario that reproduces it.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,12 +9,14 @@ use super::catalog::Source;
 use super::file::{LabKnowledge, Scenario};
 use super::load::{load, load_unfinished, reload_unfinished};
 use super::short_form::main_field;
-use crate::spec::{Diagnostic, NodeSelector};
+use crate::spec::{Diagnostic, NodeSelector, StreamSpec};
 use crate::steps::Step;
 
 /// Shorter pauses between steps are not recorded.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
 const STEP: &str = "[[step]]";
+/// Begins the comment that stands for a step on a stream which a replay lacks.
+const ON_CLIENT_STREAM: &str = "# On a stream of a client: ";
 const STREAM: &str = "[[stream]]";
 const EXPECT: &str = "[expect]";
 const KNOWN: &str = "[[expect.";
@@ -30,6 +31,7 @@ pub struct ScenarioRecorder {
     steps: Vec<String>,
     expect: String,
     known: LabKnowledge,
+    client_streams: Vec<StreamSpec>,
 }
 
 /// A step as a user typed it, such as `kill = { node = "leader of ORDERS" }`.
@@ -193,6 +195,7 @@ impl ScenarioRecorder {
             steps: Vec::new(),
             expect: parts.expect,
             known,
+            client_streams: Vec::new(),
         };
         recorder.scenario()?;
         Ok((recorder, parts.planned))
@@ -226,6 +229,15 @@ impl ScenarioRecorder {
             message,
         };
         let mut with_step = self.clone();
+        with_step
+            .known
+            .client_streams
+            .clone_from(&self.client_streams);
+        for text in &mut with_step.steps {
+            if let Some(earlier) = text.strip_prefix(ON_CLIENT_STREAM) {
+                *text = format!("{STEP}\n{}", earlier.replace("\n# ", "\n"));
+            }
+        }
         with_step.push(step);
         let scenario = with_step
             .scenario()
@@ -235,17 +247,19 @@ impl ScenarioRecorder {
     }
 
     /// Lets steps name the streams that clients have created.
-    pub(crate) fn set_client_streams(&mut self, streams: BTreeSet<String>) {
-        self.known.client_streams = streams;
+    pub(crate) fn set_client_streams(&mut self, streams: Vec<StreamSpec>) {
+        self.client_streams = streams;
     }
 
     /// Adds a step that has run. A drill lacks the streams of clients, so a step on one of them becomes a comment.
     pub(crate) fn push_repeatable(&mut self, step: &TypedStep) {
-        let stream = step.field("stream");
-        if stream.is_some_and(|name| self.known.client_streams.contains(name)) {
-            self.push_comment(&format!("On a stream of a client: {}", step.text()));
-        } else {
-            self.push(step);
+        self.push(step);
+        if !self.client_streams.is_empty() && self.scenario().is_err() {
+            self.steps.pop();
+            self.steps.push(format!(
+                "{ON_CLIENT_STREAM}{}\n",
+                step.text().replace('\n', "\n# ")
+            ));
         }
     }
 

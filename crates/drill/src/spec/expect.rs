@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::at::{At, Result};
 use super::scope::Effects;
 use super::values::Time;
-use crate::history::{AccountFact, LossScope};
+use crate::history::{AccountFact, DeliveryGuarantee, LossScope, ServiceFact};
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 use loss_bound::LossBound;
 use series::PerSeries;
@@ -26,6 +26,8 @@ const MAX_MIN_ACKNOWLEDGED: u64 = 10_000_000;
 pub(crate) struct ExpectTable {
     /// Which acknowledged messages are lost, and no others
     pub(crate) lost: At<LossScope>,
+    /// How often the applications have to store and process each message that they send [default: only counted]
+    pub(crate) delivery: Option<DeliveryGuarantee>,
     /// Number of replicas of every stream at the end [default: as configured]
     #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     pub(crate) replicas: Option<At<u64>>,
@@ -40,8 +42,8 @@ pub(crate) struct ExpectTable {
     repeats: Repeats,
     /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams. On Kubernetes, the list can have `account NAME` [default: anything]
     unchecked: Option<Unchecked>,
-    /// Fewest acknowledged messages for a result [default: 100]
-    #[schemars(range(min = 1, max = MAX_MIN_ACKNOWLEDGED))]
+    /// Fewest acknowledged messages for a result; with 0, a drill without streams passes too [default: 100]
+    #[schemars(range(min = 0, max = MAX_MIN_ACKNOWLEDGED))]
     min_acknowledged: Option<At<u64>>,
     /// Known failures of server versions
     #[serde(default)]
@@ -167,6 +169,7 @@ pub struct Expectations {
     pub recovery_time: Option<Duration>,
     pub write_outage: Option<Duration>,
     pub(crate) max_destroyed: Option<u64>,
+    delivery: Option<DeliveryGuarantee>,
     allows_repeats: bool,
     /// Set if everything has to be checked but these streams.
     must_check_except: Option<Vec<String>>,
@@ -203,7 +206,7 @@ impl ExpectTable {
             return Err(time.error(message));
         }
         let min_acknowledged = match &self.min_acknowledged {
-            Some(count) => count.in_range(1..=MAX_MIN_ACKNOWLEDGED, "messages")?,
+            Some(count) => count.in_range(0..=MAX_MIN_ACKNOWLEDGED, "messages")?,
             None => MIN_ACKNOWLEDGED,
         };
         self.known.iter().try_for_each(KnownFailureTable::check)?;
@@ -212,7 +215,9 @@ impl ExpectTable {
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
             write_outage: self.write_outage.map(|time| *time),
             max_destroyed: self.max_destroyed,
-            allows_repeats: self.repeats == Repeats::Any,
+            delivery: self.delivery,
+            allows_repeats: self.repeats == Repeats::Any
+                || self.delivery == Some(DeliveryGuarantee::AtLeastOnce),
             must_check_except: match &self.unchecked {
                 None | Some(Unchecked::Word(UncheckedWord::Anything)) => None,
                 Some(Unchecked::Word(UncheckedWord::Nothing)) => Some(Vec::new()),
@@ -232,6 +237,9 @@ impl Expectations {
     /// The expectations that checkers find in the history.
     pub(crate) fn facts(&self) -> impl Iterator<Item = AccountFact> {
         let facts = [
+            self.delivery
+                .map(|guarantee| AccountFact::Service(ServiceFact::Expected(guarantee))),
+            (self.min_acknowledged == 0).then_some(AccountFact::Service(ServiceFact::IdleAllowed)),
             (self.max_destroyed).map(|messages| AccountFact::MaxDestroyed { messages }),
             self.allows_repeats.then_some(AccountFact::RepeatsAllowed),
             (self.must_check_except.clone()).map(|except| AccountFact::MustCheck { except }),

@@ -3,6 +3,7 @@
 
 mod app;
 mod at;
+mod client_fault;
 mod cluster;
 mod cluster_plan;
 mod config_file;
@@ -24,6 +25,8 @@ mod workload;
 
 pub(crate) use app::{AppSpec, AppTable};
 pub(crate) use at::{At, Result, SpecError};
+pub(crate) use client_fault::MessageKind;
+pub use client_fault::{FAULTS, Fault};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
 pub use stream::StreamSpec;
@@ -60,6 +63,8 @@ use lifeboat_harness::MAX_NODES;
 pub struct Setup {
     /// The number of replicas of every stream at the end, if the scenario expects another one than configured.
     pub(crate) expected_replicas: Option<u64>,
+    /// Whether the work of the applications decides the result.
+    pub(crate) checks_delivery: bool,
     pub cluster: ClusterSpec,
     /// An empty cluster that a step can fail over to.
     pub recovery_cluster: Option<ClusterSpec>,

@@ -74,14 +74,14 @@ pub(crate) struct Scope {
     /// The consumers that steps have created, updated or deleted, by stream and name, and whether they exist.
     consumers: BTreeMap<(String, String), bool>,
     /// The streams that the clients of a lab have created.
-    client_streams: BTreeSet<String>,
+    client_streams: Vec<StreamSpec>,
     /// The kinds of the steps so far.
     steps: Vec<&'static str>,
     step: Range<usize>,
 }
 
 impl Scope {
-    pub(crate) fn new(setup: Setup, client_streams: BTreeSet<String>) -> Self {
+    pub(crate) fn new(setup: Setup, client_streams: Vec<StreamSpec>) -> Self {
         let configs = setup.streams.iter();
         let configs = configs.map(|stream| (stream.name.clone(), stream.config.clone()));
         Self {
@@ -232,15 +232,17 @@ impl Scope {
     pub(crate) fn bucket(&self, bucket: &At<String>, prefix: &str) -> Result<&StreamSpec> {
         bucket.check_name("bucket name")?;
         let name = format!("{prefix}{bucket}");
-        let mut streams = self.setup.streams.iter();
-        streams.find(|stream| stream.name == name).ok_or_else(|| {
-            let names = self.setup.streams.iter();
-            let buckets = names.filter_map(|stream| stream.name.strip_prefix(prefix));
-            let hint = did_you_mean(bucket, &buckets.collect::<Vec<_>>());
-            bucket.error(format!(
-                "unknown bucket `{bucket}`: there is no stream `{name}`{hint}"
-            ))
-        })
+        self.all_streams()
+            .find(|stream| stream.name == name)
+            .ok_or_else(|| {
+                let buckets = self
+                    .all_streams()
+                    .filter_map(|stream| stream.name.strip_prefix(prefix));
+                let hint = did_you_mean(bucket, &buckets.collect::<Vec<_>>());
+                bucket.error(format!(
+                    "unknown bucket `{bucket}`: there is no stream `{name}`{hint}"
+                ))
+            })
     }
 
     // Backups

@@ -1,6 +1,7 @@
 //! `[[stream]]`: the streams of a drill, and where their messages come from.
 
 mod account;
+mod client;
 mod consumer;
 mod defined;
 mod entry;

@@ -35,6 +35,11 @@ impl Action for CreateConsumer {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if context.stream(&self.stream).is_err() {
+            return context
+                .put_client_consumer(&self.stream, &self.consumer, &self.config)
+                .await;
+        }
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.add(&self.config).await
     }

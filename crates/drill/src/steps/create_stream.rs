@@ -29,7 +29,7 @@ impl Action for CreateStream {
         if !self.again {
             return scope.create_stream(&self.stream);
         }
-        let stream = scope.stream(&self.stream)?;
+        let stream = scope.declared_stream(&self.stream)?;
         if stream.has_standby {
             let message = "its standby would keep the old messages: use `promote`";
             return Err(self.stream.error(message));

@@ -29,6 +29,11 @@ impl Action for DeleteConsumer {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if context.stream(&self.stream).is_err() {
+            return context
+                .delete_client_consumer(&self.stream, &self.consumer)
+                .await;
+        }
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.delete().await
     }

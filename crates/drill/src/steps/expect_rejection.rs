@@ -42,7 +42,7 @@ impl Action for ExpectRejection {
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let node = context.node(&self.node).await?;
-        let publisher = context.publisher(&self.stream)?;
+        let publisher = &context.any_publisher(&self.stream)?;
         let url = node.client_url().map_err(not_run)?;
         let user = context.cluster().stream_credentials(&self.stream);
         let client = connect_as(user, vec![url]).await.map_err(not_run)?;

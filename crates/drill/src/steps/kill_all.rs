@@ -3,7 +3,6 @@
 use lifeboat_harness::NodeState;
 
 use super::prelude::*;
-use crate::environment::{freeze, names_of, thaw};
 
 /// Kill all servers, or those of a region, at the same moment. What they wrote to the page cache survives
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -46,32 +45,9 @@ impl Action for KillAll {
         if nodes.is_empty() {
             return Err(not_run("no server is running"));
         }
-        let names = names_of(&nodes);
-        let fault = if self.wipe { "kill and wipe" } else { "kill" };
-        context.record(Event::FaultStarted {
-            fault: fault.to_owned(),
-            node: names.clone(),
-        });
-        // Frozen first, so that no server sees another one disappear.
-        let frozen = freeze(&nodes).await?;
-        let killed = match &self.region {
-            // What a lost region has sent, but has not arrived, is lost with it.
-            Some(region) => {
-                let region = context.cluster().region(region).map_err(not_run)?;
-                region.kill().await.map_err(not_run)
-            }
-            None => kill_each(&nodes).await,
-        };
-        if killed.is_err() {
-            return thaw(&frozen, killed).await;
-        }
-        if self.wipe {
-            for node in &nodes {
-                context.wipe_store(node).await?;
-            }
-        }
-        context.record(Event::FaultInjected { node: names });
-        Ok(())
+        context
+            .kill_together(&nodes, self.region.as_deref(), self.wipe)
+            .await
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
@@ -79,11 +55,4 @@ impl Action for KillAll {
         plan.stop_all();
         Some(String::from("{}"))
     }
-}
-
-async fn kill_each(nodes: &[Node<'_>]) -> Outcome {
-    for node in nodes {
-        node.kill().await.map_err(not_run)?;
-    }
-    Ok(())
 }

@@ -112,7 +112,7 @@ impl Action for Publish {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let mut publisher = context.publisher(&self.stream)?.clone();
+        let mut publisher = context.any_publisher(&self.stream)?;
         publisher.customization.form =
             Arc::new(self.form().map_err(|error| not_run(error.message))?);
         let messages = *self.messages;

@@ -62,7 +62,7 @@ impl Action for Purge {
             return self.purge_subject(context, &connection, filter).await;
         }
         let before = connection.stream_info(stream).await.map_err(not_run)?.state;
-        let below = match context.stream(stream)?.source.is_published() {
+        let below = match context.any_stream(stream)?.source.is_published() {
             true => None,
             false => Some(record_copies(context, &connection, stream, keep).await?),
         };
@@ -100,7 +100,7 @@ impl Action for Purge {
         let max = first_kept(after.last_seq);
         context.note(format!("{stream} starts at sequence {}", after.first_seq));
         // Evictions and consumers can advance the first sequence between the requests.
-        let evicts_messages = context.stream(stream)?.retention.removes_messages();
+        let evicts_messages = context.any_stream(stream)?.retention.removes_messages();
         let max = if evicts_messages { u64::MAX } else { max };
         if !(min..=max).contains(&after.first_seq) {
             return Err(failed(format!(

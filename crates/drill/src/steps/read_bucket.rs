@@ -63,7 +63,7 @@ pub(super) async fn wait_complete(
     stream: &str,
     within: Duration,
 ) -> Outcome {
-    let spec = context.stream(stream)?;
+    let spec = &context.any_stream(stream)?;
     let complete = until(within, || async {
         match context.cluster().stream_members(stream).await {
             Ok(members) => {

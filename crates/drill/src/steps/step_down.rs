@@ -32,7 +32,7 @@ impl fmt::Display for StepDown {
 
 impl Action for StepDown {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.replicated_stream(&self.stream, &self.stream)?;
+        scope.stream(&self.stream)?;
         scope.consumers(&self.stream, self.consumer.as_slice())?;
         if let (Some(node), Some(_)) = (&self.to, &self.consumer) {
             return Err(node.error("the servers choose the leader of a consumer: remove `to`"));

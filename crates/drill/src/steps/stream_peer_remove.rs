@@ -23,7 +23,7 @@ impl fmt::Display for StreamPeerRemove {
 
 impl Action for StreamPeerRemove {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.replicated_stream(&self.stream, &self.stream)?;
+        scope.stream(&self.stream)?;
         scope.node(&self.node)
     }
 

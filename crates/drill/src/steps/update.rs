@@ -80,7 +80,8 @@ impl Action for Update {
         let connection = context.connection_to(stream).await?;
         if self.unavailable {
             let changes = fields_of(&self.config);
-            change_unavailable_stream(&connection, context.stream(stream)?, changes.clone()).await;
+            change_unavailable_stream(&connection, &context.any_stream(stream)?, changes.clone())
+                .await;
             // The request has the declared values of all other fields, and may be lost.
             let mut intent = context.intent.lock();
             intent.allow_former(stream);
@@ -111,10 +112,11 @@ impl Action for Update {
         // Servers change other fields, too: for example, when they seal a stream.
         let mut changes = fields_of(&self.config);
         changes.extend(changed_fields(&config, &updated));
+        context.follow_change(stream, &changes);
         context.intent.lock().change(stream, changes);
         let requested = fields_of(&self.config);
         if requested.contains_key("subjects")
-            && let Ok(publisher) = context.publisher(stream)
+            && let Ok(publisher) = context.any_publisher(stream)
         {
             let subjects = subjects_of(&requested).map(str::to_owned);
             publisher.customization.update_subjects(subjects.collect());

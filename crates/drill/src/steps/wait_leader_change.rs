@@ -31,7 +31,7 @@ impl fmt::Display for WaitLeaderChange {
 
 impl Action for WaitLeaderChange {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.replicated_stream(&self.stream, &self.stream)?;
+        scope.stream(&self.stream)?;
         if !matches!(*self.not, NodeSelector::Name(_)) {
             let message = "this would be the new leader; name the previous one with `as` before, and use that name";
             return Err(self.not.error(message));

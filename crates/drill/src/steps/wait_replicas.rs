@@ -39,7 +39,7 @@ impl Action for WaitReplicas {
         if let Some(replicas) = &self.replicas {
             replicas.in_range(1..=MAX_REPLICAS, "replicas")?;
         }
-        scope.replicated_stream(&self.stream, &self.stream)
+        scope.stream(&self.stream).map(drop)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {

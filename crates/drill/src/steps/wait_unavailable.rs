@@ -32,7 +32,7 @@ impl Action for WaitUnavailable {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let publisher = context.publisher(&self.stream)?;
+        let publisher = &context.any_publisher(&self.stream)?;
         if context.setup.workload.rate == 0 {
             let reason = "without a workload nothing shows that a stream is unavailable: use `expect_rejection`";
             return Err(not_run(reason));

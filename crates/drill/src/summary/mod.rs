@@ -2,11 +2,13 @@
 
 mod apps;
 mod coverage;
+mod delivery;
 mod restore_test;
 mod runs;
 
 pub use apps::app_answers;
 pub use coverage::unchecked;
+pub use delivery::delivery_answers;
 pub use restore_test::{
     recovery_time, remarks, restore_test_headline, restore_test_table, restore_test_text,
 };

@@ -68,6 +68,7 @@ pub fn results_text(runs: &[RunRecord], remarks: &[String]) -> String {
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
     parts.extend(runs.iter().flat_map(super::apps::paragraphs));
+    parts.extend(runs.iter().filter_map(super::delivery::paragraph));
     parts.extend(
         runs.iter()
             .find_map(|run| port_forward_note(&run.runtime))

@@ -52,17 +52,17 @@ pub(super) struct FrameReader {
 }
 
 impl FrameReader {
-    /// Passes each operation that `bytes` completes to `visit`. After an error, the reader is unusable.
+    /// Passes each operation that `bytes` completes to `visit`, with its length. After an error, the reader is unusable.
     pub(super) fn read(
         &mut self,
         mut bytes: &[u8],
-        mut visit: impl FnMut(Frame<'_>) -> Result<(), FrameError>,
+        mut visit: impl FnMut(Frame<'_>, usize) -> Result<(), FrameError>,
     ) -> Result<(), FrameError> {
         while !bytes.is_empty() {
             if self.partial.is_empty()
                 && let Parsed::Complete(frame, length) = parse(bytes)?
             {
-                visit(frame)?;
+                visit(frame, length)?;
                 bytes = &bytes[length..];
                 continue;
             }
@@ -85,11 +85,11 @@ impl FrameReader {
 
     fn read_partial(
         &mut self,
-        visit: &mut impl FnMut(Frame<'_>) -> Result<(), FrameError>,
+        visit: &mut impl FnMut(Frame<'_>, usize) -> Result<(), FrameError>,
     ) -> Result<(), FrameError> {
         match parse(&self.partial)? {
-            Parsed::Complete(frame, _) => {
-                visit(frame)?;
+            Parsed::Complete(frame, length) => {
+                visit(frame, length)?;
                 self.length = None;
                 self.partial.clear();
                 self.partial.shrink_to(KEPT_BUFFER);
@@ -201,6 +201,12 @@ impl<'a> Message<'a> {
         let mut lines = self.headers.split(|byte| *byte == b'\n');
         let value = lines.find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b":"));
         value.map(<[u8]>::trim_ascii)
+    }
+
+    pub(super) fn has_header_in_any_case(&self, name: &str) -> bool {
+        let lines = self.headers.split(|byte| *byte == b'\n');
+        let mut names = lines.filter_map(|line| line.split(|byte| *byte == b':').next());
+        names.any(|own| own.eq_ignore_ascii_case(name.as_bytes()))
     }
 
     /// Whether the server reports that no client or stream received a request.

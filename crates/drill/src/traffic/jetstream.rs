@@ -4,7 +4,11 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::frames::{Message, number, text};
-use crate::history::{AppConsumer, AppEvent, AppRemoval, ConsumerRules, PubAck, PublishOutcome};
+use crate::history::{
+    AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, PubAck,
+    PublishOutcome,
+};
+use lifeboat_archive::model::Digest;
 
 /// The subject to which a delivery is acknowledged.
 pub(super) struct AckSubject {
@@ -40,6 +44,31 @@ impl AckSubject {
             time_ns: number(tokens.next()?),
         })
     }
+
+    /// For a message that a client sends to this subject.
+    pub(super) fn into_ack(self, message: &Message<'_>) -> AppAck {
+        let starts_with = |kind: &[u8; 4]| message.payload.starts_with(kind);
+        AppAck {
+            consumer: self.consumer,
+            sequence: self.sequence,
+            is_final: ![b"-NAK", b"+WPI"].into_iter().any(starts_with),
+        }
+    }
+
+    /// For a message that has this subject for its reply.
+    pub(super) fn into_delivery(self, message: &Message<'_>) -> AppDelivery {
+        let omitted = message.header("Nats-Msg-Size").and_then(number::<u64>);
+        let is_omitted = message.payload.is_empty() && omitted.is_some();
+        AppDelivery {
+            consumer: self.consumer,
+            sequence: self.sequence,
+            attempt: self.attempt,
+            number: self.number,
+            time_ns: self.time_ns,
+            subject: text(message.subject),
+            payload: (!is_omitted).then(|| Digest::of(message.payload)),
+        }
+    }
 }
 
 /// What a request is for.
@@ -52,6 +81,7 @@ pub(super) enum Purpose {
     },
     ConfigureStream,
     DeleteConsumer(AppConsumer),
+    ResetConsumer(AppReset),
     Remove {
         removal: AppRemoval,
         with_stream: bool,
@@ -59,7 +89,7 @@ pub(super) enum Purpose {
     Other,
 }
 
-/// The body of a purge or of the deletion of a message.
+/// The body of a purge, of the deletion of a message, or of the reset of a consumer.
 #[derive(Default, Deserialize)]
 struct RemovalRequest {
     filter: Option<String>,
@@ -95,6 +125,10 @@ impl Purpose {
                 with_stream,
             }
         };
+        let consumer = |stream: &str, name: &str| AppConsumer {
+            stream: stream.to_owned(),
+            name: name.to_owned(),
+        };
         match operation {
             // Buckets of another domain.
             ["$KV" | "$O", ..] => Self::Publish,
@@ -103,9 +137,11 @@ impl Purpose {
             },
             ["STREAM", "CREATE" | "UPDATE", _] => Self::ConfigureStream,
             ["STREAM", "DELETE", stream] => removal(stream, RemovalRequest::default(), 0, u64::MAX),
-            ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(AppConsumer {
-                stream: (*stream).to_owned(),
-                name: (*name).to_owned(),
+            ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(consumer(stream, name)),
+            ["CONSUMER", "RESET", stream, name] => Self::ResetConsumer(AppReset {
+                consumer: consumer(stream, name),
+                sequence: body().seq.unwrap_or_default(),
+                sent_at_us: now_us,
             }),
             ["STREAM", "PURGE", stream] => {
                 let body = body();

@@ -12,18 +12,19 @@ pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);
 /// Mirrors, and some servers, remove the headers that begin like this.
 const CONDITIONS: [&[u8]; 2] = [b"Nats-Expected-", b"Nats-Batch-"];
 /// Servers can add or change headers of a message that has one of these.
-const REWRITTEN: [&str; 6] = [
+const REWRITTEN: [&str; 5] = [
     "Nats-Incr",
     "Nats-Request-Info",
     "Nats-Schedule",
     "Nats-Schedule-Next",
     "Nats-Trace-Dest",
-    "traceparent",
 ];
+/// Some servers store this name in lower case, however a client spells it.
+const TRACE_PARENT: &str = "traceparent";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Publish {
-    event: AppPublish,
+    pub(super) event: AppPublish,
     /// The subject whose earlier messages it replaces. `>` stands for all.
     replaces: Option<String>,
 }
@@ -40,7 +41,8 @@ impl Publish {
             None => header("Nats-Scheduler")
                 .filter(|_| message.header("Nats-Schedule-Next") == Some(b"purge")),
         };
-        let is_rewritten = REWRITTEN.iter().any(|name| message.header(name).is_some());
+        let is_rewritten = REWRITTEN.iter().any(|name| message.header(name).is_some())
+            || message.has_header_in_any_case(TRACE_PARENT);
         let event = AppPublish {
             sent_at_us: now_us,
             subject,
@@ -141,11 +143,11 @@ impl Batches {
                 let commit = message.header("Nats-Batch-Commit");
                 (id, commit != Some(b"eob"), commit.is_some())
             }
-            (None, None) => {
-                return message
-                    .reply
-                    .map(|_| (vec![Publish::of(now_us, message)], size));
+            (None, None) if message.reply.is_none() => {
+                sink(AppEvent::Sent(Publish::of(now_us, message).event));
+                return None;
             }
+            (None, None) => return Some((vec![Publish::of(now_us, message)], size)),
         };
         let (mut members, mut bytes) = self.open.remove(id).unwrap_or_default();
         self.bytes -= bytes;

@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use super::frames::{FrameError, Message};
 use super::jetstream::{Purpose, Response, configured_stream, found_consumer, resumption};
 use super::publishes::{Batches, Publish, Sink};
-use crate::history::{AppConsumer, AppEvent, AppRemoval, PublishOutcome};
+use crate::history::{AppConsumer, AppEvent, AppPublish, AppRemoval, AppReset, PublishOutcome};
 
 /// The most bytes of waiting requests.
 pub(super) const MAX_BYTES: usize = 64 << 20;
@@ -46,6 +46,7 @@ enum Kind {
     },
     ConfigureStream,
     DeleteConsumer(AppConsumer),
+    ResetConsumer(AppReset),
     /// A removal of messages, perhaps with their stream.
     Remove {
         removal: AppRemoval,
@@ -95,6 +96,7 @@ impl Requests {
                 sink(AppEvent::ConsumerDeleted(consumer.clone()));
                 (Kind::DeleteConsumer(consumer), message.subject.len())
             }
+            Purpose::ResetConsumer(reset) => (Kind::ResetConsumer(reset), message.subject.len()),
             Purpose::Other => return Ok(()),
         };
         let mut request = Request {
@@ -130,15 +132,16 @@ impl Requests {
         };
         let is_refused = message.has_no_responders();
         let response = || Response::parse(message.payload);
+        let is_rejected = || is_refused || response().is_some_and(|response| response.is_error());
         match request.kind {
             Kind::FindConsumer { is_requested } => found_consumer(message.payload, is_requested)
                 .into_iter()
                 .for_each(sink),
-            Kind::DeleteConsumer(consumer) => {
-                if is_refused || response().is_some_and(|response| response.is_error()) {
-                    sink(AppEvent::DeletionRejected(consumer));
-                }
+            Kind::DeleteConsumer(consumer) if is_rejected() => {
+                sink(AppEvent::DeletionRejected(consumer))
             }
+            Kind::ResetConsumer(reset) if !is_rejected() => sink(AppEvent::ConsumerReset(reset)),
+            Kind::DeleteConsumer(_) | Kind::ResetConsumer(_) => {}
             Kind::ConfigureStream => configured_stream(message.payload)
                 .into_iter()
                 .for_each(sink),
@@ -190,6 +193,17 @@ impl Requests {
         }
     }
 
+    /// The publishes without a response so far.
+    pub(crate) fn open_publishes(&self) -> impl Iterator<Item = &AppPublish> {
+        let batches = self.waiting.values().filter_map(|request| {
+            let Kind::Publish(messages) = &request.kind else {
+                return None;
+            };
+            (!request.is_answered).then_some(messages)
+        });
+        batches.flatten().map(|message| &message.event)
+    }
+
     fn take(&mut self, reply: &[u8]) -> Option<Request> {
         let request = self.waiting.remove(reply)?;
         self.bytes -= request.bytes;
@@ -222,6 +236,7 @@ impl Request {
                 removal,
                 with_stream,
             } => remove(removal, with_stream, false, sink),
+            Kind::ResetConsumer(reset) => sink(AppEvent::ConsumerReset(reset)),
             Kind::Publish(_)
             | Kind::FindConsumer { .. }
             | Kind::DeleteConsumer(_)

@@ -4,12 +4,11 @@ use std::collections::HashMap;
 
 use serde::Deserialize;
 
-use super::frames::{Frame, FrameError, FrameReader, Message, number, text};
+use super::frames::{Frame, FrameError, FrameReader, Message};
 use super::jetstream::{ACK_PREFIX, AckSubject};
 use super::publishes::Sink;
 use super::requests::Requests;
-use crate::history::{AppAck, AppConsumer, AppDelivery, AppEvent};
-use lifeboat_archive::model::Digest;
+use crate::history::{AppConsumer, AppEvent};
 
 /// The most subscriptions whose consumer is remembered. Those that end by a limit are never removed, so all are forgotten
 /// then. A delivery adds its subscription again.
@@ -46,12 +45,13 @@ impl Session {
             return;
         }
         let state = &mut self.state;
-        let read = self.from_client.read(bytes, |frame| match frame {
+        let read = self.from_client.read(bytes, |frame, _| match frame {
             Frame::Message(message) => match message.subject.strip_prefix(ACK_PREFIX) {
                 Some(subject) => {
                     // The server ignores an invalid one.
-                    let ack = AckSubject::parse(subject).map(|subject| ack(subject, &message));
-                    ack.into_iter().for_each(&mut *sink);
+                    if let Some(subject) = AckSubject::parse(subject) {
+                        acknowledge(subject, &message, sink);
+                    }
                     Ok(())
                 }
                 None => all.send(now_us, &message, sink),
@@ -73,7 +73,7 @@ impl Session {
             return;
         }
         let state = &mut self.state;
-        let read = self.from_server.read(bytes, |frame| match frame {
+        let read = self.from_server.read(bytes, |frame, _| match frame {
             Frame::Info(json) => state.greet(json),
             Frame::Confirmation => {
                 state.accept(sink);
@@ -108,13 +108,14 @@ impl Session {
     }
 }
 
-fn ack(subject: AckSubject, message: &Message<'_>) -> AppEvent {
-    let starts_with = |kind: &[u8; 4]| message.payload.starts_with(kind);
-    AppEvent::Acked(AppAck {
-        consumer: subject.consumer,
-        sequence: subject.sequence,
-        is_final: ![b"-NAK", b"+WPI"].into_iter().any(starts_with),
-    })
+fn acknowledge(subject: AckSubject, message: &Message<'_>, sink: Sink<'_>) {
+    let ack = subject.into_ack(message);
+    let termination = message
+        .payload
+        .starts_with(b"+TERM")
+        .then(|| AppEvent::Terminated(ack.clone()));
+    sink(AppEvent::Acked(ack));
+    termination.into_iter().for_each(sink);
 }
 
 impl State {
@@ -150,17 +151,7 @@ impl State {
             let subscription = message.subscription.into();
             (self.subscriptions).insert(subscription, subject.consumer.clone());
         }
-        let omitted = message.header("Nats-Msg-Size").and_then(number::<u64>);
-        let is_omitted = message.payload.is_empty() && omitted.is_some();
-        sink(AppEvent::Delivered(AppDelivery {
-            consumer: subject.consumer,
-            sequence: subject.sequence,
-            attempt: subject.attempt,
-            number: subject.number,
-            time_ns: subject.time_ns,
-            subject: text(message.subject),
-            payload: (!is_omitted).then(|| Digest::of(message.payload)),
-        }));
+        sink(AppEvent::Delivered(subject.into_delivery(message)));
         Ok(())
     }
 }

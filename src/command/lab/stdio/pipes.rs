@@ -28,7 +28,7 @@ impl Input {
             let mut input = io::stdin().lock();
             let mut ends_with_finish = false;
             while let Some(request) = read_request(&mut input) {
-                ends_with_finish = matches!(request, Ok(Request::Finish {}));
+                ends_with_finish = matches!(request, Ok(Request::Finish { .. }));
                 if sender.blocking_send(request).is_err() {
                     return;
                 }

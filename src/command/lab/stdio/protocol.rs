@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -28,7 +30,40 @@ pub(super) enum Request {
         node: String,
     },
     Status {},
-    Finish {},
+    Accepted {
+        items: Vec<Item>,
+    },
+    Processed {
+        items: Vec<Item>,
+        consumer: Option<String>,
+    },
+    Finish {
+        /// Whether the test has failed already, and only wants the findings and the logs.
+        #[serde(default)]
+        test_failed: bool,
+    },
+}
+
+/// The payload or the ID of a message, in Base64.
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "String")]
+pub(super) struct Item(Vec<u8>);
+
+impl TryFrom<String> for Item {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        STANDARD
+            .decode(text)
+            .map(Self)
+            .map_err(|_| "each of the `items` has to be in Base64, with padding")
+    }
+}
+
+impl AsRef<[u8]> for Item {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
 }
 
 /// The options that are not set come from the command line.

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::artifacts::Artifacts;
 use super::progress::Progress;
-use super::protocol::{Error, Request, Response, Start, VERSION};
+use super::protocol::{Error, Item, Request, Response, Start, VERSION};
 use super::scenario::{drill_of, text_of_step};
 use crate::cli::{LabServe, RuntimeArgs, ServerArgs};
 use crate::command::drill::scenarios::{exit_of, find_server};
@@ -48,7 +48,9 @@ impl Session {
             Request::Next {} => self.run_next_step().await,
             Request::Find { node } => self.find(&node).await,
             Request::Status {} => self.status().await,
-            Request::Finish {} => self.finish().await,
+            Request::Accepted { items } => self.report_accepted(items).await,
+            Request::Processed { items, consumer } => self.report_processed(items, consumer).await,
+            Request::Finish { test_failed } => self.finish(test_failed).await,
         };
         response.unwrap_or_else(Response::Error)
     }
@@ -146,8 +148,31 @@ impl Session {
         })
     }
 
-    async fn finish(&mut self) -> Result<Response, Error> {
-        let drill = self.drill.take().ok_or_else(not_started)?;
+    async fn report_accepted(&mut self, items: Vec<Item>) -> Result<Response, Error> {
+        let drill = self.drill.as_mut().ok_or_else(not_started)?;
+        drill.accepted(items).await?;
+        Ok(done(drill, Vec::new()))
+    }
+
+    async fn report_processed(
+        &mut self,
+        items: Vec<Item>,
+        consumer: Option<String>,
+    ) -> Result<Response, Error> {
+        let drill = self.drill.as_mut().ok_or_else(not_started)?;
+        match consumer {
+            Some(consumer) => drill.processed_by(&consumer, items).await?,
+            None => drill.processed(items).await?,
+        }
+        Ok(done(drill, Vec::new()))
+    }
+
+    async fn finish(&mut self, has_test_failed: bool) -> Result<Response, Error> {
+        let mut drill = self.drill.take().ok_or_else(not_started)?;
+        if has_test_failed {
+            self.keeps_artifacts = true;
+            drill.fail_test().await;
+        }
         let advice = advice_on_nodes(&drill).await;
         let finished = drill.finish().await;
         let result = finished.inspect_err(|_| self.exit = Some(Exit::Inconclusive))?;

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{AppConsumer, AppEvent, Backlog, ConsumerRules, PublishOutcome, Roles};
+use crate::history::{
+    AppConsumer, AppEvent, AppPublish, Backlog, ConsumerRules, PublishOutcome, Roles,
+};
 
 /// An application publishes regularly to a stream if it has sent that many messages, over at least that time.
 const REGULAR_MESSAGES: u64 = 10;
@@ -18,9 +20,10 @@ pub struct Activity {
     pub has_exited: bool,
     /// Accepted connections, and how many of them are open.
     pub connections: u64,
-    open_connections: u64,
+    pub open_connections: u64,
     last_connection_us: Option<u64>,
     pub acknowledged: u64,
+    pub messages_with_ttl: u64,
     pub delivered: u64,
     /// The streams that it has created, or that acknowledged or delivered its messages.
     pub streams: BTreeSet<String>,
@@ -86,6 +89,32 @@ impl Activity {
         read.map(|(name, _)| name.clone()).collect()
     }
 
+    /// The ephemeral consumers that it has created, and neither left nor replaced by a newer consumer of their stream.
+    pub fn ephemeral_consumers(&self) -> Vec<AppConsumer> {
+        let is_replaced = |name: &AppConsumer, consumer: &ConsumerUse| {
+            let last_use_us = consumer.last_delivery_us.unwrap_or(consumer.first_seen_us);
+            self.consumers.iter().any(|(other_name, other)| {
+                other_name != name
+                    && other_name.stream == name.stream
+                    && other.is_ephemeral
+                    && other.first_seen_us > last_use_us
+            })
+        };
+        let open = self.consumers.iter().filter(|(name, consumer)| {
+            consumer.is_ephemeral && consumer.is_requested && consumer.deletions == 0
+                // A pull consumer can get a new subscription for each batch.
+                && !(consumer.is_unsubscribed && consumer.skips_acks)
+                && !is_replaced(name, consumer)
+        });
+        open.map(|(name, _)| name.clone()).collect()
+    }
+
+    pub fn has_acknowledged(&self, consumer: &AppConsumer) -> bool {
+        self.consumers
+            .get(consumer)
+            .is_some_and(|consumer| consumer.last_ack_us.is_some())
+    }
+
     pub fn add(&mut self, at_us: u64, event: &AppEvent) {
         match event {
             AppEvent::Started(roles) => {
@@ -106,17 +135,7 @@ impl Activity {
             AppEvent::Disconnected => {
                 self.open_connections = self.open_connections.saturating_sub(1);
             }
-            AppEvent::Published(publish) => {
-                if let PublishOutcome::Acknowledged(ack) = &publish.outcome {
-                    self.acknowledged += 1;
-                    self.last_publish_us = self.last_publish_us.max(Some(publish.sent_at_us));
-                    let new = ack.stream.iter().find(|one| !self.streams.contains(*one));
-                    self.streams.extend(new.cloned());
-                    if let Some(stream) = &ack.stream {
-                        self.add_publish(stream, publish.sent_at_us);
-                    }
-                }
-            }
+            AppEvent::Published(publish) | AppEvent::Sent(publish) => self.add_attempt(publish),
             AppEvent::Delivered(delivery) => {
                 self.delivered += 1;
                 if !self.streams.contains(&delivery.consumer.stream) {
@@ -148,6 +167,9 @@ impl Activity {
                 self.streams.insert(stream.clone());
             }
             AppEvent::Moved
+            | AppEvent::Terminated(_)
+            | AppEvent::DeliveryDropped(_)
+            | AppEvent::ConsumerReset(_)
             | AppEvent::AckFloor(..)
             | AppEvent::Removed(_)
             | AppEvent::Unrecorded { .. }
@@ -170,6 +192,21 @@ impl Activity {
     fn count_deletions(&mut self, name: &AppConsumer, change: i64) {
         if let Some(consumer) = self.consumers.get_mut(name) {
             consumer.deletions = consumer.deletions.saturating_add_signed(change);
+        }
+    }
+
+    fn add_attempt(&mut self, publish: &AppPublish) {
+        self.messages_with_ttl += u64::from(publish.ttl.is_some());
+        let PublishOutcome::Acknowledged(ack) = &publish.outcome else {
+            return;
+        };
+        self.acknowledged += 1;
+        self.last_publish_us = self.last_publish_us.max(Some(publish.sent_at_us));
+        if let Some(stream) = &ack.stream {
+            if !self.streams.contains(stream) {
+                self.streams.insert(stream.clone());
+            }
+            self.add_publish(stream, publish.sent_at_us);
         }
     }
 

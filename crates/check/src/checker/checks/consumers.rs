@@ -123,6 +123,7 @@ impl<'a> StreamCheck<'a> {
             .filter(|_| !consumer.is_ephemeral());
         let is_due = |message: &&'a Fingerprint| {
             self.stream.settings.is_due(consumer.name, message)
+                && !consumer.is_reset_past(message.sequence)
                 && consumer.wants(&message.subject, || self.sent_event(message))
         };
         let is_undelivered = |message: &&'a Fingerprint| {

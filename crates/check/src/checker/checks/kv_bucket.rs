@@ -76,9 +76,11 @@ impl<'a> BucketRead<'a> {
         let stream = self.check.stream;
         let mut newest: BTreeMap<&str, &AckedMessage<'_>> = BTreeMap::new();
         let is_expected = |message: &&AckedMessage<'_>| {
-            message.acked_event < self.start && self.must_be_stored(message)
+            !message.is_initial()
+                && message.acked_event < self.start
+                && self.must_be_stored(message)
         };
-        for message in stream.of_workload().filter(is_expected) {
+        for message in stream.acknowledged.iter().filter(is_expected) {
             let known = newest.entry(message.subject).or_insert(message);
             if message.sequence > known.sequence {
                 *known = message;
@@ -111,7 +113,21 @@ impl<'a> BucketRead<'a> {
         let sent =
             sent.find(|(_, sent)| sent.payload == value.payload && sent.subject == value.subject);
         let Some((id, _)) = sent else {
-            let is_newest = newest.is_none_or(|newest| revision > newest.sequence);
+            if let Some(newest) =
+                newest.filter(|newest| newest.app().is_some() && revision < newest.sequence)
+            {
+                return Some(format!(
+                    "at revision {revision}, although revision {} was acknowledged",
+                    newest.sequence
+                ));
+            }
+            let is_newest = newest.is_none_or(|newest| {
+                revision > newest.sequence
+                    || (revision == newest.sequence
+                        && stream
+                            .payload_of(newest)
+                            .is_none_or(|payload| payload == value.payload))
+            });
             let is_foreign = is_newest && self.has_foreign_writer(&value.subject);
             return (!is_foreign)
                 .then(|| format!("a value that was never published, at revision {revision}"));

@@ -41,6 +41,13 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) {
             object_store::check_reads(model, name, &mut Subject::stream(report, name));
         }
     }
+    for bucket in model
+        .streams()
+        .filter(|check| !check.is_declared() && check.stream.has_object_steps)
+    {
+        let name = bucket.stream.name;
+        object_store::check_reads(model, name, &mut Subject::stream(report, name));
+    }
     kv_bucket::check_reads(model, report);
     account::check(model.index, report);
     if (report.findings.iter()).all(|finding| finding.result != TestResult::Fail) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::events::{AckedMessage, Client, EventNumber, Key, UnknownPublish, events_before};
+use super::service::Attempt;
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
 use lifeboat_archive::model::{Digest, Fingerprint};
@@ -53,9 +54,20 @@ impl<'a> HistoryIndex<'a> {
     pub(super) fn add_app_event(&mut self, event: EventNumber, app: &'a str, what: &'a AppEvent) {
         let at_us = self.events[event].at_us;
         self.apps.events.entry(app).or_default().push((at_us, what));
+        if let AppEvent::Published(publish) | AppEvent::Sent(publish) = what {
+            self.service.attempts.push(Attempt {
+                publish,
+                event,
+                ended_us: at_us,
+                asks_for_ack: matches!(what, AppEvent::Published(_)),
+            });
+        }
         let consumer = match what {
-            AppEvent::Delivered(delivery) => &delivery.consumer,
-            AppEvent::Acked(ack) => &ack.consumer,
+            AppEvent::Delivered(delivery) | AppEvent::DeliveryDropped(delivery) => {
+                &delivery.consumer
+            }
+            AppEvent::Acked(ack) | AppEvent::Terminated(ack) => &ack.consumer,
+            AppEvent::ConsumerReset(reset) => &reset.consumer,
             AppEvent::ConsumerFound(name, _)
             | AppEvent::ConsumerDeleted(name)
             | AppEvent::Backlog(name, Backlog::Missing)

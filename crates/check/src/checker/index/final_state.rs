@@ -103,6 +103,7 @@ impl<'a> HistoryIndex<'a> {
             }
             AccountFact::Unlisted { stream } => self.unlisted.push(stream.as_deref()),
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
+            AccountFact::Service(fact) => self.service.add(number, self.events[number].at_us, fact),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::UnusedAccount { name } => self.unused_accounts.push(name),
             AccountFact::UndeclaredGone { stream } => self.undeclared_gone.push(stream),

@@ -10,6 +10,7 @@ mod outside;
 mod points;
 mod power;
 mod removals;
+mod service;
 mod settings;
 mod stream;
 mod timeline;
@@ -28,6 +29,7 @@ pub(crate) use events::{
     SentMessage, UnknownPublish,
 };
 pub(crate) use outside::LAG_US;
+pub(crate) use service::{Attempt, WorkReport};
 pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
@@ -38,6 +40,7 @@ use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
 use lifeboat_archive::model::ConsumerPosition;
 use power::PowerIndex;
+use service::ServiceIndex;
 
 /// The index of a whole history.
 #[derive(Debug, Default)]
@@ -85,6 +88,7 @@ pub struct HistoryIndex<'a> {
     /// The ids of the messages with which the streams start.
     pub(crate) initial_ids: BTreeSet<&'a str>,
     pub(crate) apps: AppIndex<'a>,
+    pub(crate) service: ServiceIndex<'a>,
     pub(crate) power: PowerIndex<'a>,
 }
 

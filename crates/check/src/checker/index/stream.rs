@@ -112,9 +112,18 @@ impl<'a> StreamIndex<'a> {
             Some(Presence::Deleted) => true,
             Some(Presence::Either) => self.is_missing,
             Some(Presence::Present) => false,
-            None => self.is_deleted_by_app && self.is_missing,
+            None => {
+                (self.is_deleted_by_app || self.is_deleted_after_last_request()) && self.is_missing
+            }
         };
         is_deleted && self.successor.is_none()
+    }
+
+    /// Whether an application has created the stream, and nothing was meant to bring it back after a step had deleted it.
+    fn is_deleted_after_last_request(&self) -> bool {
+        let created = self.requests.last().map(|(event, _)| *event);
+        let restored = self.restores.last().map(|restore| restore.start);
+        created.is_some() && created.max(restored) < self.delete_events.last().copied()
     }
 
     /// The configuration that it has or should have in the end.

@@ -8,7 +8,7 @@ use std::fmt;
 use crate::checker::index::{
     AckedMessage, Client, Config, CreatedConsumer, EventNumber, Key, StreamIndex,
 };
-use crate::history::ConsumerRules;
+use crate::history::{AppReset, ConsumerRules};
 use crate::model::matches;
 use lifeboat_archive::model::ConsumerPosition;
 
@@ -86,6 +86,11 @@ pub(crate) struct Consumer<'a> {
     /// The messages that were removed because all their deliveries were missed, by the events of their acknowledgements.
     pub(crate) dropped: Vec<EventNumber>,
     pub(crate) restores: Vec<ConsumerRestore>,
+    pub(crate) resets: Vec<&'a AppReset>,
+    /// The sequences that applications have terminated.
+    pub(super) terminated: BTreeSet<u64>,
+    /// The highest sequence whose delivery a fault has dropped.
+    pub(super) last_dropped: u64,
     /// Its ack floor when the applications had shown that they work.
     pub(crate) floor: Option<u64>,
     /// The deliveries to applications that wait for an acknowledgement, by sequence.
@@ -130,6 +135,11 @@ impl<'a> Consumer<'a> {
                 .deliveries
                 .last()
                 .is_some_and(|last| event < last.event)
+    }
+
+    /// Whether an application has moved it past a sequence.
+    pub(crate) fn is_reset_past(&self, sequence: u64) -> bool {
+        self.resets.iter().any(|reset| sequence < reset.sequence)
     }
 
     /// Whether only clients without a record can have read it.

@@ -6,7 +6,7 @@ use super::consumers::{Certainty, Consumer, Delivery};
 use super::identity::{Identities, Sighting};
 use crate::checker::index::{EventNumber, HistoryIndex, Key, StreamIndex};
 use crate::checker::rules::StreamRules;
-use crate::history::{AckOutcome, AppEvent, ConsumerRules};
+use crate::history::{AckOutcome, AppDelivery, AppEvent, ConsumerRules};
 use lifeboat_archive::model::Fingerprint;
 
 type Consumers<'a> = BTreeMap<&'a str, Consumer<'a>>;
@@ -165,34 +165,16 @@ fn add_app_event<'a>(
                 .rules
                 .extend((is_new || consumer.rules.is_empty()).then(|| rules.clone()));
         }
-        AppEvent::Delivered(one) => {
-            let delivery = Delivery {
-                key: identify(Sighting {
-                    sequence: one.sequence,
-                    subject: &one.subject,
-                    payload: one.payload,
-                    id: None,
-                    time_ns: one.time_ns,
-                    event,
-                }),
-                event,
-                sequence: one.sequence,
-                attempt: one.attempt,
-                name: &one.subject,
-                subject: &one.subject,
-                time_ns: one.time_ns,
-            };
-            consumer.deliver(delivery, false);
-            consumer.open.insert(one.sequence, delivery);
-            if one
-                .number
-                .is_some_and(|number| consumer.numbers.contains(&number))
-            {
-                consumer.count_gaps();
-            }
-            consumer.numbers.extend(one.number);
-        }
+        AppEvent::Delivered(received) => add_app_delivery(consumer, event, received, identify),
         AppEvent::Acked(ack) if ack.is_final => consumer.add_app_ack(ack.sequence, event),
+        AppEvent::Terminated(ack) => drop(consumer.terminated.insert(ack.sequence)),
+        AppEvent::DeliveryDropped(delivery) => {
+            // With its number, it leaves no gap that would count again.
+            consumer.numbers.extend(delivery.number);
+            consumer.missed += 1;
+            consumer.last_dropped = consumer.last_dropped.max(delivery.sequence);
+        }
+        AppEvent::ConsumerReset(reset) => consumer.resets.push(reset),
         AppEvent::Backlog(..) => consumer.is_missing = true,
         AppEvent::ConsumerDeleted(_) => {
             consumer.deleted.push(event);
@@ -210,4 +192,37 @@ fn add_app_event<'a>(
         }
         _ => {}
     }
+}
+
+fn add_app_delivery<'a>(
+    consumer: &mut Consumer<'a>,
+    event: EventNumber,
+    received: &'a AppDelivery,
+    identify: &mut impl FnMut(Sighting<'a>) -> Key<'a>,
+) {
+    let delivery = Delivery {
+        key: identify(Sighting {
+            sequence: received.sequence,
+            subject: &received.subject,
+            payload: received.payload,
+            id: None,
+            time_ns: received.time_ns,
+            event,
+        }),
+        event,
+        sequence: received.sequence,
+        attempt: received.attempt,
+        name: &received.subject,
+        subject: &received.subject,
+        time_ns: received.time_ns,
+    };
+    consumer.deliver(delivery, false);
+    consumer.open.insert(received.sequence, delivery);
+    if received
+        .number
+        .is_some_and(|number| consumer.numbers.contains(&number))
+    {
+        consumer.count_gaps();
+    }
+    consumer.numbers.extend(received.number);
 }

@@ -5,7 +5,8 @@
 //!
 //! Read `fate` first, which decides what has become of each message. `copy_fates` does that for mirrors and sources, and both
 //! ask `retention` whether a stream may remove a message. Only `checks::mirrors` finds further losses: copies that were
-//! delivered and are no longer stored.
+//! delivered and are no longer stored. For applications, `journeys` and `work` extend a fate to the first sending and the last
+//! acknowledgement.
 
 mod blind_spots;
 mod consumers;
@@ -15,6 +16,7 @@ mod deletions;
 mod deliveries;
 mod fate;
 mod identity;
+mod journeys;
 mod lives;
 mod moments;
 mod others;
@@ -27,10 +29,13 @@ mod replay;
 mod restarts;
 mod results;
 mod retention;
+mod sendings;
 mod size_limit;
 mod stream;
+mod work;
 
 pub(crate) use consumers::Consumer;
+pub(crate) use journeys::{Journey, Storage};
 pub(crate) use lives::{ExpectedState, Write};
 pub(crate) use moments::END;
 pub(crate) use position::loss_kinds;
@@ -39,5 +44,7 @@ pub(crate) use reason::{CopyFate, Doubt, Fate, Loss};
 pub(crate) use recoveries::EarlierRecovery;
 pub(crate) use repeats::Repeat;
 pub(crate) use retention::stricter_setting;
+pub(crate) use sendings::{Sending, SendingKind};
 pub use stream::Model;
 pub(crate) use stream::StreamCheck;
+pub(crate) use work::{Work, Worker};

@@ -15,7 +15,7 @@ const UNSETTLED_US: u64 = 10_000_000;
 /// Why a delivery was repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
-    /// A restore, a disk rollback or a power failure has undone the acknowledgement.
+    /// A restore, a reset, a disk rollback or a power failure has undone the acknowledgement.
     Undone,
     /// It was acknowledged before the backup of another program, which need not have that. An older message was open, and the
     /// backup can have only the ack floor.
@@ -61,7 +61,10 @@ impl<'a> StreamCheck<'a> {
         let is_requested = consumer.rules().is_some_and(|rules| rules.is_selective)
             && self.is_deleted_between(consumer, acked, delivery.event);
         Some(
-            if is_requested || self.state.lives.is_rolled_back(acked, delivery.event) {
+            if is_requested
+                || self.is_replayed(consumer, acked, delivery)
+                || self.state.lives.is_rolled_back(acked, delivery.event)
+            {
                 Repeat::Undone
             } else if restores.clone().next().is_none() {
                 Repeat::Unexplained
@@ -71,6 +74,20 @@ impl<'a> StreamCheck<'a> {
                 Repeat::Undone
             },
         )
+    }
+
+    /// Whether an application has reset a consumer, so that it repeats a delivery. A worker can acknowledge its last messages
+    /// after the reset.
+    pub(super) fn is_replayed(
+        &self,
+        consumer: &Consumer<'a>,
+        ack: EventNumber,
+        later: &Delivery<'_>,
+    ) -> bool {
+        let [acked_us, later_us] = [ack, later.event].map(|event| self.index.events[event].at_us);
+        let between = acked_us.saturating_sub(LAG_US)..=later_us;
+        let mut resets = consumer.resets.iter();
+        resets.any(|reset| reset.sequence <= later.sequence && between.contains(&reset.sent_at_us))
     }
 
     /// Whether an application deleted a consumer between two events, and no restore has undone that.

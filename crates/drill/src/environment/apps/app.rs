@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use lifeboat_harness::{Node, ProxyLogin, TappedProxies};
-use lifeboat_wait::{Probe, until};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use super::recording::{Declarations, Recording};
+use super::recording::{Declarations, Recording, Wiring};
 use crate::checker::Activity;
-use crate::history::{AppEvent, HistoryWriter};
+use crate::environment::patience::wait_at_most;
+use crate::history::AppEvent;
 use crate::spec::AppSpec;
 
 /// How long the proxies may take to read the last bytes of a process that has exited.
@@ -38,9 +38,9 @@ impl App {
         spec: &AppSpec,
         addresses: usize,
         (login, authority): (ProxyLogin, Option<PathBuf>),
-        history: &Arc<HistoryWriter>,
+        wiring: Wiring,
     ) -> lifeboat_harness::Result<Self> {
-        let recording = Recording::new(spec, Declarations::default(), history);
+        let recording = Recording::new(spec, Declarations::default(), wiring);
         let shared = Arc::clone(&recording);
         let proxies =
             TappedProxies::bind_with_login(addresses, login, move || shared.tap()).await?;
@@ -80,17 +80,19 @@ impl App {
         self.recording.activity(read)
     }
 
+    /// See [`Recording::last_unsettled_publish_us`].
+    pub(crate) fn last_unsettled_publish_us(&self) -> Option<u64> {
+        self.recording.last_unsettled_publish_us()
+    }
+
     pub(crate) fn is_running(&self) -> bool {
         self.activity(|activity| activity.is_running)
     }
 
     /// Describes a connection that may explain why the application did not log in.
     pub(crate) async fn login_hint(&self) -> Option<String> {
-        let _closed = until(CLOSED_WITHIN, || async {
-            match !self.is_running() && self.recording.has_open_taps() {
-                true => Probe::Pending(String::new()),
-                false => Probe::Ready(()),
-            }
+        wait_at_most(CLOSED_WITHIN, || {
+            self.is_running() || !self.recording.has_open_taps()
         })
         .await;
         self.recording.login_hint()

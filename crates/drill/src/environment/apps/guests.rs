@@ -6,9 +6,8 @@ use std::sync::Arc;
 use lifeboat_harness::{Cluster, Node, Result, TappedProxies};
 
 use super::app::App;
-use super::recording::{Declarations, Recording};
+use super::recording::{Declarations, Recording, Wiring};
 use crate::environment::locked::Locked;
-use crate::history::HistoryWriter;
 use crate::spec::AppSpec;
 
 /// The addresses replace no login, so they need not know who owns a socket. Only Linux shows that.
@@ -24,10 +23,10 @@ impl Guests {
     pub(crate) async fn bind(
         cluster: &Cluster,
         declarations: Declarations,
-        history: &Arc<HistoryWriter>,
+        wiring: Wiring,
     ) -> Result<Self> {
         let spec = AppSpec::of_client(AppSpec::GUESTS);
-        let recording = Recording::new(&spec, declarations, history);
+        let recording = Recording::new(&spec, declarations, wiring);
         let proxies = bind_address(&recording, &cluster.nodes()).await?;
         Ok(Self {
             app: Arc::new(App::new(spec, None, Arc::clone(&recording), proxies)),

@@ -8,18 +8,46 @@ use lifeboat_harness::Node;
 use lifeboat_wait::{Probe, until};
 
 use super::app::App;
+use super::client_faults::ClientFaults;
 use super::guests::Guests;
+use super::recording::Wiring;
+use crate::checker::Activity;
 use crate::environment::locked::Locked;
 use crate::environment::step_error::{Outcome, failed, not_run};
-use crate::history::AppEvent;
+use crate::history::{AppEvent, HistoryWriter};
+use crate::spec::StreamSpec;
 
-#[derive(Default)]
 pub(crate) struct Apps {
+    pub(crate) wiring: Wiring,
     named: Locked<Vec<Arc<App>>>,
     guests: Locked<Option<Arc<Guests>>>,
 }
 
 impl Apps {
+    pub(crate) fn new(declared: &[StreamSpec], history: &Arc<HistoryWriter>) -> Self {
+        Self {
+            wiring: Wiring {
+                history: Arc::clone(history),
+                faults: Arc::new(ClientFaults::new(declared)),
+            },
+            named: Locked::default(),
+            guests: Locked::default(),
+        }
+    }
+
+    pub(crate) fn faults(&self) -> &ClientFaults {
+        &self.wiring.faults
+    }
+
+    /// Adds up a count of all applications.
+    pub(crate) fn total(&self, count: fn(&Activity) -> u64) -> u64 {
+        self.all().iter().map(|app| app.activity(count)).sum()
+    }
+
+    pub(crate) fn open_connections(&self) -> u64 {
+        self.total(|activity| activity.open_connections)
+    }
+
     pub(crate) fn add(&self, app: Arc<App>) {
         self.named.lock().push(app);
     }

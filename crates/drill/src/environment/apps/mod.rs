@@ -3,18 +3,20 @@
 //! An application gets one address for each node, and the servers advertise no others. Each address passes a new connection
 //! to the next running node. The first connection to `NATS_URL` goes to the first node, and `add_node` changes no address.
 //!
-//! Streams that an application uses, but the scenario does not declare, are read through their leaders. With `lost =
-//! "after-backup"`, a restore may undo the application's later changes to streams and consumers. A durable consumer that
-//! the application deleted before the backup has to stay deleted.
+//! With `lost = "after-backup"`, a restore may undo the application's later changes to streams and consumers. A durable
+//! consumer that the application deleted before the backup has to stay deleted.
 
 mod app;
+mod client_faults;
 mod guests;
 mod list;
 mod login;
 mod recording;
+mod trap;
 
 pub(crate) use app::App;
 pub(crate) use guests::Guests;
 pub(crate) use list::Apps;
 pub(crate) use login::proxy_login;
 pub(crate) use recording::Declarations;
+pub(crate) use trap::{Aim, Effect};

@@ -1,16 +1,18 @@
 //! Records the traffic of an application in the history.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lifeboat_harness::{LoginProblem, Tap};
+use lifeboat_archive::model::Digest;
+use lifeboat_harness::{Cue, Direction, LoginProblem, Passage, Tap};
 
+use super::client_faults::ClientFaults;
 use super::login::{explain, is_refusal};
 use crate::checker::Activity;
-use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter};
+use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome};
 use crate::spec::{AppSpec, StreamSpec};
-use crate::traffic::{Requests, Session};
+use crate::traffic::{Interceptor, Requests, Session};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
 const MAX_EVENTS: u64 = 3_000_000;
@@ -46,6 +48,7 @@ impl Declarations {
             AppEvent::StreamConfigured { stream, .. } => self.0.contains_key(stream),
             AppEvent::ConsumerFound(consumer, rules) => rules.is_requested && self.has(consumer),
             AppEvent::ConsumerDeleted(consumer) => self.has(consumer),
+            AppEvent::ConsumerReset(reset) => self.has(&reset.consumer),
             _ => false,
         }
     }
@@ -56,11 +59,19 @@ impl Declarations {
     }
 }
 
+/// What the applications of a drill share.
+#[derive(Clone)]
+pub(crate) struct Wiring {
+    pub(super) history: Arc<HistoryWriter>,
+    pub(super) faults: Arc<ClientFaults>,
+}
+
 /// What the connections of an application share.
 pub(super) struct Recording {
     spec: AppSpec,
     declarations: Declarations,
     history: Arc<HistoryWriter>,
+    faults: Arc<ClientFaults>,
     state: Mutex<State>,
 }
 
@@ -68,22 +79,43 @@ pub(super) struct Recording {
 struct State {
     requests: Requests,
     activity: Activity,
+    outcomes: Outcomes,
     events: u64,
     open_taps: usize,
     /// Why connections were not logged in, each cause once.
     login_problems: Vec<LoginProblem>,
 }
 
+/// Shows which failed publishes have succeeded at a later attempt.
+#[derive(Default)]
+struct Outcomes {
+    acknowledged: HashSet<Digest>,
+    /// The payload of the last publish that was rejected, and when it was sent.
+    last_rejected: Option<(Digest, u64)>,
+}
+
+impl Outcomes {
+    fn add(&mut self, event: &AppEvent) {
+        let AppEvent::Published(publish) = event else {
+            return;
+        };
+        match publish.outcome {
+            PublishOutcome::Acknowledged(_) => drop(self.acknowledged.insert(publish.payload)),
+            PublishOutcome::Rejected { .. } => {
+                self.last_rejected = Some((publish.payload, publish.sent_at_us))
+            }
+            PublishOutcome::Unknown { .. } => {}
+        }
+    }
+}
+
 impl Recording {
-    pub(super) fn new(
-        spec: &AppSpec,
-        declarations: Declarations,
-        history: &Arc<HistoryWriter>,
-    ) -> Arc<Self> {
+    pub(super) fn new(spec: &AppSpec, declarations: Declarations, wiring: Wiring) -> Arc<Self> {
         Arc::new(Self {
             spec: spec.clone(),
             declarations,
-            history: Arc::clone(history),
+            history: wiring.history,
+            faults: wiring.faults,
             state: Mutex::default(),
         })
     }
@@ -93,6 +125,7 @@ impl Recording {
         Box::new(Connection {
             recording: Arc::clone(self),
             session: Session::default(),
+            interceptor: Interceptor::default(),
         })
     }
 
@@ -102,6 +135,26 @@ impl Recording {
 
     pub(super) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
         read(&self.state().activity)
+    }
+
+    /// When the newest publish was sent whose payload no stream has acknowledged yet.
+    pub(super) fn last_unsettled_publish_us(&self) -> Option<u64> {
+        let state = self.state();
+        let open = state
+            .requests
+            .open_publishes()
+            .filter(|publish| self.is_for_stream(&publish.subject));
+        open.map(|publish| (publish.payload, publish.sent_at_us))
+            .chain(state.outcomes.last_rejected)
+            .filter_map(|(payload, sent_at_us)| {
+                (!state.outcomes.acknowledged.contains(&payload)).then_some(sent_at_us)
+            })
+            .max()
+    }
+
+    fn is_for_stream(&self, subject: &str) -> bool {
+        self.faults
+            .targets(|targets| targets.stream_of(subject).is_some())
     }
 
     /// Whether a connection is open, even without a login.
@@ -138,6 +191,7 @@ impl Recording {
 
     fn write(&self, activity: &mut Activity, what: AppEvent) {
         activity.add(self.history.now_us(), &what);
+        self.faults.targets(|targets| targets.add(&what));
         let app = self.spec.name.clone();
         self.history.record(Event::App { app, what });
     }
@@ -146,15 +200,19 @@ impl Recording {
         let State {
             requests,
             activity,
+            outcomes,
             events,
             ..
         } = &mut *self.state();
         read(requests, &mut |what| {
-            if self.declarations.are_changed_by(&what) {
+            let is_for_clients =
+                matches!(&what, AppEvent::Sent(publish) if !self.is_for_stream(&publish.subject));
+            if is_for_clients || self.declarations.are_changed_by(&what) {
                 return;
             }
             *events += 1;
             if *events <= MAX_EVENTS {
+                outcomes.add(&what);
                 return self.write(activity, what);
             }
             // The drill still has to see whether the application works.
@@ -176,6 +234,7 @@ impl Recording {
 struct Connection {
     recording: Arc<Recording>,
     session: Session,
+    interceptor: Interceptor,
 }
 
 impl Tap for Connection {
@@ -190,6 +249,30 @@ impl Tap for Connection {
 
     fn login_failed(&mut self, problem: &LoginProblem) {
         self.recording.add_login_problem(problem);
+    }
+
+    fn intercept(&mut self, direction: Direction, bytes: &[u8]) -> Option<Vec<Passage>> {
+        let Recording {
+            faults,
+            history,
+            spec,
+            ..
+        } = &*self.recording;
+        faults.intercept(
+            &mut self.interceptor,
+            direction,
+            bytes,
+            &spec.name,
+            &|event| history.record(event),
+        )
+    }
+
+    fn admission(&mut self) -> Cue {
+        self.recording.faults.admission()
+    }
+
+    fn disconnection(&mut self) -> Cue {
+        self.recording.faults.disconnection()
     }
 }
 

@@ -4,5 +4,7 @@ mod disks;
 mod network;
 mod node_faults;
 mod pods;
+mod restarts;
+mod standard;
 
 pub(crate) use node_faults::{freeze, names_of, thaw};

@@ -48,6 +48,41 @@ impl<'a> DrillContext<'a> {
         self.inject_fault(fault, node, name, inject).await
     }
 
+    /// Kills servers at the same moment. `region` is set if they are all servers of that region.
+    pub(crate) async fn kill_together(
+        &self,
+        nodes: &[Node<'_>],
+        region: Option<&String>,
+        wipe: bool,
+    ) -> Outcome {
+        let names = names_of(nodes);
+        let fault = if wipe { "kill and wipe" } else { "kill" };
+        self.record(Event::FaultStarted {
+            fault: fault.to_owned(),
+            node: names.clone(),
+        });
+        // Frozen first, so that no server sees another one disappear.
+        let frozen = freeze(nodes).await?;
+        let killed = match region {
+            // What a lost region has sent, but has not arrived, is lost with it.
+            Some(region) => {
+                let region = self.cluster().region(region).map_err(not_run)?;
+                region.kill().await.map_err(not_run)
+            }
+            None => kill_each(nodes).await,
+        };
+        if killed.is_err() {
+            return thaw(&frozen, killed).await;
+        }
+        if wipe {
+            for node in nodes {
+                self.wipe_store(node).await?;
+            }
+        }
+        self.record(Event::FaultInjected { node: names });
+        Ok(())
+    }
+
     /// Deletes the disk of a stopped node, and checks that it is empty.
     pub(crate) async fn wipe_store(&self, node: &Node<'_>) -> Outcome {
         node.wipe().await.map_err(not_run)?;
@@ -88,4 +123,11 @@ pub(crate) async fn thaw(frozen: &[&Node<'_>], mut outcome: Outcome) -> Outcome 
 pub(crate) fn names_of(nodes: &[Node<'_>]) -> String {
     let names: Vec<_> = nodes.iter().map(Node::name).collect();
     names.join(", ")
+}
+
+async fn kill_each(nodes: &[Node<'_>]) -> Outcome {
+    for node in nodes {
+        node.kill().await.map_err(not_run)?;
+    }
+    Ok(())
 }

@@ -3,9 +3,11 @@
 mod backups;
 mod node_names;
 mod numbers;
+mod service;
 mod streams;
 
 pub(crate) use backups::{Backups, NamedBackup};
 pub(crate) use node_names::NodeNames;
 pub(crate) use numbers::Numbers;
+pub(crate) use service::{OpenFault, ServiceTest};
 pub(crate) use streams::{Promotions, StuckConsumers};

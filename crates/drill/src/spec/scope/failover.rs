@@ -43,7 +43,7 @@ impl Scope {
 
     /// Records that a step promotes a mirror.
     pub(crate) fn promote(&mut self, mirror: &At<String>) -> Result<()> {
-        let stream = self.stream(mirror)?;
+        let stream = self.declared_stream(mirror)?;
         if stream.has_standby {
             if !self.has_failed_over {
                 let message = "its standby is in the recovery cluster: add a step `fail_over = {}` before this one";
@@ -68,7 +68,7 @@ impl Scope {
 
     /// Checks that an earlier step promotes a mirror, or the standby of a stream.
     pub(crate) fn promoted(&self, mirror: &At<String>) -> Result<()> {
-        self.stream(mirror)?;
+        self.declared_stream(mirror)?;
         if self.promoted.contains(&**mirror) {
             return Ok(());
         }
@@ -77,12 +77,12 @@ impl Scope {
 
     /// Records that a step returns from a promoted mirror to its upstream.
     pub(crate) fn fail_back(&mut self, mirror: &At<String>) -> Result<()> {
-        if self.stream(mirror)?.has_standby {
+        if self.declared_stream(mirror)?.has_standby {
             let message = format!("`{mirror}` has a standby: only promoted mirrors can fail back");
             return Err(mirror.error(message));
         }
         self.promoted(mirror)?;
-        for upstream in self.stream(mirror)?.source.upstreams() {
+        for upstream in self.declared_stream(mirror)?.source.upstreams() {
             let retention = self.find_stream(upstream, mirror)?.config.get("retention");
             if retention.is_some_and(|policy| policy != "limits") {
                 let message = format!(
@@ -98,7 +98,7 @@ impl Scope {
 
     /// Checks that an earlier step promotes the standby of a stream.
     pub(crate) fn promoted_standby(&self, stream: &At<String>) -> Result<()> {
-        if self.stream(stream)?.has_standby {
+        if self.declared_stream(stream)?.has_standby {
             return self.promoted(stream);
         }
         Err(stream.error(format!("`{stream}` has no standby")))

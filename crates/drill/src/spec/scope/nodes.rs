@@ -66,7 +66,7 @@ impl Scope {
             NodeSelector::MetaLeader => Ok(()),
             NodeSelector::LeaderOf(stream)
             | NodeSelector::FollowerOf(stream)
-            | NodeSelector::SpareOf(stream) => self.replicated_stream(stream, at),
+            | NodeSelector::SpareOf(stream) => self.find_stream(stream, at).map(drop),
             NodeSelector::ConsumerLeader { stream, consumer } => {
                 self.find_consumer(stream, consumer, at)
             }

@@ -9,7 +9,7 @@ pub(crate) const RELEASE_STEPS: [&str; 4] =
     ["delete_pod", "scale", "restart_rollout", "helm_upgrade"];
 
 /// The other steps that work on Kubernetes: `kill`, and those that need only clients.
-pub(crate) const SHARED_STEPS: [&str; 35] = [
+pub(crate) const SHARED_STEPS: [&str; 39] = [
     "apply_config",
     "backup",
     "backup_account",
@@ -19,6 +19,9 @@ pub(crate) const SHARED_STEPS: [&str; 35] = [
     "create_stream",
     "delete_messages",
     "delete_stream",
+    "delay_message",
+    "disconnect_clients",
+    "drop_message",
     "exec",
     "kill",
     "meta_rescue",
@@ -43,6 +46,7 @@ pub(crate) const SHARED_STEPS: [&str; 35] = [
     "stream_peer_remove",
     "update",
     "wait_app",
+    "wait_consumed",
     "wait_ready",
     "wait_replicas",
 ];

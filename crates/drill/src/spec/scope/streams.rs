@@ -7,17 +7,27 @@ use crate::spec::at::{At, Result};
 use crate::spec::stream::StreamSpec;
 
 impl Scope {
-    /// Returns a stream that the scenario declares.
+    /// Returns a stream that the scenario declares, or that a client of a lab has created.
     pub(crate) fn stream(&self, name: &At<String>) -> Result<&StreamSpec> {
         self.find_stream(name, name)
     }
 
-    /// Checks the stream of a step that needs only its replicas. In a lab, a client can have created it.
-    pub(crate) fn replicated_stream<T>(&self, name: &str, at: &At<T>) -> Result<()> {
-        if self.client_streams.contains(name) {
-            return Ok(());
+    /// Returns the stream of a step that needs its declaration.
+    pub(crate) fn declared_stream(&self, name: &At<String>) -> Result<&StreamSpec> {
+        if self
+            .client_streams
+            .iter()
+            .any(|stream| stream.name == **name)
+        {
+            return Err(name.error(format!(
+                "a client has created stream `{name}`, but this step needs a declared one; add it to the streams of the drill"
+            )));
         }
-        self.find_stream(name, at).map(drop)
+        self.stream(name)
+    }
+
+    pub(super) fn all_streams(&self) -> impl Iterator<Item = &StreamSpec> {
+        self.setup.streams.iter().chain(&self.client_streams)
     }
 
     pub(crate) fn consumers(&self, stream: &str, names: &[At<String>]) -> Result<()> {
@@ -27,22 +37,12 @@ impl Scope {
 
     pub(super) fn find_stream<T>(&self, name: &str, at: &At<T>) -> Result<&StreamSpec> {
         self.used_streams.borrow_mut().insert(name.to_owned());
-        let mut streams = self.setup.streams.iter();
-        let stream = streams.find(|stream| stream.name == name);
+        let stream = self.all_streams().find(|stream| stream.name == name);
         stream.ok_or_else(|| at.error(self.describe_unknown_stream(name)))
     }
 
     fn describe_unknown_stream(&self, name: &str) -> String {
-        if self.client_streams.contains(name) {
-            return format!(
-                "a client has created stream `{name}`, but this step needs a declared one; add it to the streams of the drill. `backup_account` and `restore_account` take all streams"
-            );
-        }
-        let declared = self.setup.streams.iter().map(|stream| &stream.name);
-        let names: Vec<_> = declared
-            .chain(&self.client_streams)
-            .map(String::as_str)
-            .collect();
+        let names = Vec::from_iter(self.all_streams().map(|stream| stream.name.as_str()));
         if names.is_empty() {
             return format!("unknown stream `{name}`; the drill has no streams");
         }

@@ -1,0 +1,42 @@
+//! Counts what has become of the messages of a service. With `delivery` in `[expect]`, those counts decide the result.
+//!
+//! `service` reads the model, `publishers`, `workers` and `reports` find the problems, and `wording` describes them.
+
+mod items;
+mod metrics;
+mod problem;
+mod publishers;
+mod reports;
+mod service;
+mod wording;
+mod workers;
+
+pub use metrics::DeliveryMetrics;
+
+use super::draft::Draft;
+use super::state::Model;
+use problem::Problems;
+use service::Service;
+
+/// Returns nothing if the drill has neither applications nor an expectation.
+pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMetrics> {
+    let index = model.index;
+    for reason in &index.service.missed_faults {
+        report.drill().not_checked(reason);
+    }
+    if index.apps.has_gaps || (index.apps.events.is_empty() && index.service.expected.is_none()) {
+        return None;
+    }
+    let service = Service::of(model);
+    let mut problems = Problems::default();
+    publishers::check(&service, &mut problems);
+    workers::check(&service, &mut problems);
+    reports::check(&service, &mut problems);
+    if let Some(expected) = index.service.expected {
+        if service.journeys().next().is_none() {
+            report.drill().not_checked("`delivery` was not checked, because no recorded client used a stream other than a bucket");
+        }
+        wording::add_findings(&problems, expected, report);
+    }
+    Some(DeliveryMetrics::of(&service, &problems))
+}

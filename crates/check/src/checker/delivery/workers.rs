@@ -1,0 +1,140 @@
+//! Finds the messages that workers have given up, or that still wait for them.
+
+use serde_json::Value;
+
+use super::items::Items;
+use super::problem::{Cause, Harm, Problems};
+use super::service::{Service, ServiceStream};
+use crate::checker::index::HistoryIndex;
+use crate::checker::state::{Work, Worker};
+use crate::history::{AppEvent, Event};
+use crate::model::ConsumerRules;
+
+pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
+    let lacks_connection = lacks_connection(service.index);
+    for stream in &service.streams {
+        for worker in &stream.workers {
+            check_worker(
+                stream,
+                worker,
+                cause_of_wait(worker, lacks_connection),
+                problems,
+            );
+        }
+    }
+}
+
+fn check_worker<'a>(
+    stream: &ServiceStream<'a>,
+    worker: &Worker<'a>,
+    wait: Cause<'a>,
+    problems: &mut Problems<'a>,
+) {
+    let index = worker.check.index;
+    let part = stream.part_of(worker);
+    let reports =
+        [None, Some(worker.consumer().name)].map(|name| index.service.processed.get(&name));
+    let processed = Items::new(
+        reports
+            .into_iter()
+            .flatten()
+            .flat_map(|report| &report.items),
+    );
+    let reports_replays = is_volatile(worker) && !index.allows_repeats;
+    for journey in &stream.journeys {
+        if reports_replays && worker.has_restarted_before(journey) {
+            problems.add(
+                &part,
+                journey,
+                Harm::Replayed,
+                cause_of_lost_position(worker),
+            );
+        }
+        let (harm, cause) = match worker.work(journey) {
+            None | Some(Work::Acknowledged(_)) => continue,
+            Some(Work::Unacknowledged)
+                if wait == Cause::StoppedFetching && worker.has_received_again(journey) =>
+            {
+                (Harm::Waiting, Cause::NotAcknowledged)
+            }
+            Some(Work::Unacknowledged | Work::Undelivered) => (Harm::Waiting, wait),
+            // The service can have handled it in another way, such as a dead-letter queue.
+            Some(_) if processed.contains(journey) => continue,
+            Some(Work::Terminated) => (Harm::GivenUp, Cause::Terminated),
+            Some(Work::Exhausted) => (Harm::GivenUp, cause_of_exhaustion(worker)),
+            Some(Work::Skipped) => (Harm::GivenUp, cause_of_lost_position(worker)),
+            Some(Work::Discarded) => (Harm::GivenUp, Cause::StreamLimits),
+        };
+        problems.add(&part, journey, harm, cause);
+    }
+}
+
+fn cause_of_wait<'a>(worker: &Worker<'a>, lacks_connection: bool) -> Cause<'a> {
+    if lacks_connection {
+        Cause::NotReconnected
+    } else if worker.is_gone() {
+        cause_of_lost_position(worker)
+    } else if !worker.has_acknowledged() && worker.consumer().deliveries.len() > 1 {
+        Cause::NotAcknowledged
+    } else if worker.check.index.service.stall.is_some() {
+        Cause::StoppedFetching
+    } else {
+        Cause::NotAwaited
+    }
+}
+
+fn cause_of_exhaustion<'a>(worker: &Worker<'a>) -> Cause<'a> {
+    match worker.consumer().rules() {
+        Some(rules) if !rules.acks_each => Cause::AckPolicy(&rules.ack_policy),
+        rules => rules
+            .and_then(|rules| rules.max_deliver)
+            .map_or(Cause::NotAcknowledged, Cause::MaxDeliver),
+    }
+}
+
+fn cause_of_lost_position<'a>(worker: &Worker<'a>) -> Cause<'a> {
+    match worker.config() {
+        _ if worker.consumer().is_ephemeral() => Cause::EphemeralConsumer,
+        Some(config) if config.get("mem_storage") == Some(&Value::Bool(true)) => {
+            Cause::ConsumerInMemory
+        }
+        Some(config) if ConsumerRules(config).limit("inactive_threshold").is_some() => {
+            Cause::ConsumerExpires
+        }
+        Some(_) | None => Cause::ConsumerLost,
+    }
+}
+
+/// Whether its settings let the consumer lose its position. After a crash, other consumers can repeat their last deliveries.
+fn is_volatile(worker: &Worker<'_>) -> bool {
+    !worker.may_be_observer()
+        && matches!(
+            cause_of_lost_position(worker),
+            Cause::EphemeralConsumer | Cause::ConsumerInMemory
+        )
+}
+
+/// Whether a connection ended after the last fault, and none replaced it while the drill waited for the workers.
+fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
+    let fault = index.faults.last().map(|fault| fault.start_event);
+    let Some(start) = fault.max(index.service.last_disconnection) else {
+        return false;
+    };
+    let end = index
+        .service
+        .stall
+        .map_or(index.events.len(), |stall| stall.event);
+    let mut opened = 0;
+    let mut closed = 0;
+    for timed in index.events.get(start..end).unwrap_or_default() {
+        if let Event::App { what, .. } = &timed.event {
+            opened += u64::from(matches!(what, AppEvent::Connected { .. }));
+            closed += u64::from(*what == AppEvent::Disconnected);
+        }
+    }
+    match index.service.stall {
+        Some(_) => opened < closed,
+        // The test can have closed the connections itself, unless a fault has closed all.
+        None => opened == 0 && index.service.last_disconnection == Some(start),
+    }
+}

@@ -1,0 +1,64 @@
+//! What a history states about the work of all applications together.
+
+use std::collections::BTreeMap;
+
+use super::events::EventNumber;
+use crate::history::{AppConsumer, AppPublish, DeliveryGuarantee, ServiceFact};
+use lifeboat_archive::model::Digest;
+
+#[derive(Debug, Default)]
+pub(crate) struct ServiceIndex<'a> {
+    pub(crate) expected: Option<DeliveryGuarantee>,
+    pub(crate) may_be_idle: bool,
+    pub(crate) attempts: Vec<Attempt<'a>>,
+    pub(crate) accepted: Option<Vec<Digest>>,
+    /// By the consumer, if the test has named one.
+    pub(crate) processed: BTreeMap<Option<&'a str>, WorkReport>,
+    pub(crate) last_disconnection: Option<EventNumber>,
+    pub(crate) missed_faults: Vec<&'a str>,
+    pub(crate) stall: Option<Stall<'a>>,
+    pub(crate) steps_ended_us: Option<u64>,
+}
+
+/// One publish of an application, whatever its outcome.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Attempt<'a> {
+    pub(crate) publish: &'a AppPublish,
+    /// The event of its outcome, and the time of that event.
+    pub(crate) event: EventNumber,
+    pub(crate) ended_us: u64,
+    pub(crate) asks_for_ack: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct WorkReport {
+    pub(crate) items: Vec<Digest>,
+    /// The event with the last items. The report lacks later work.
+    pub(crate) event: EventNumber,
+}
+
+/// See [`ServiceFact::WorkStalled`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Stall<'a> {
+    pub(crate) event: EventNumber,
+    pub(crate) missing: &'a [AppConsumer],
+}
+
+impl<'a> ServiceIndex<'a> {
+    pub(super) fn add(&mut self, event: EventNumber, at_us: u64, fact: &'a ServiceFact) {
+        match fact {
+            ServiceFact::Expected(guarantee) => self.expected = Some(*guarantee),
+            ServiceFact::IdleAllowed => self.may_be_idle = true,
+            ServiceFact::Accepted { items } => self.accepted.get_or_insert_default().extend(items),
+            ServiceFact::Processed { consumer, items } => {
+                let report = self.processed.entry(consumer.as_deref()).or_default();
+                report.items.extend(items);
+                report.event = event;
+            }
+            ServiceFact::Disconnected => self.last_disconnection = Some(event),
+            ServiceFact::FaultMissed { reason } => self.missed_faults.push(reason),
+            ServiceFact::WorkStalled { missing } => self.stall = Some(Stall { event, missing }),
+            ServiceFact::StepsEnded => self.steps_ended_us = Some(at_us),
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! The methods that test a service: a standard fault, and what the service has accepted and processed.
+
+use super::error::{ErrorKind, Result};
+use super::running::RunningDrill;
+use super::step_fields::Fields;
+use crate::drill::LabCommand;
+use crate::history::ServiceFact;
+use crate::spec::Fault;
+use lifeboat_archive::model::Digest;
+
+/// An item is the exact payload or the `Nats-Msg-Id` of a message. Repeated calls add items.
+impl RunningDrill {
+    /// Lets a fault hit the [clients](Self::client) while `work` runs, and waits until the cluster has recovered. The drill
+    /// is inconclusive if the fault meets no traffic.
+    ///
+    /// # Errors
+    /// If the cluster does not recover.
+    pub async fn during<T>(&mut self, fault: Fault, work: impl Future<Output = T>) -> Result<T> {
+        self.run_step(
+            "begin_fault",
+            Fields::default().text("fault", &fault.to_string()),
+        )
+        .await?;
+        let output = work.await;
+        self.run_step("end_fault", Fields::default()).await?;
+        Ok(output)
+    }
+
+    /// Reports the messages that the service has accepted from its callers. The others need not be stored.
+    ///
+    /// # Errors
+    /// If the drill has ended, or has no [`expect_delivery`](crate::DrillBuilder::expect_delivery).
+    pub async fn accepted(&mut self, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result {
+        self.report(ServiceFact::Accepted {
+            items: digests(items),
+        })
+        .await
+    }
+
+    /// Reports the work that the service has done, with an item for each time.
+    ///
+    /// # Errors
+    /// As [`Self::accepted`].
+    pub async fn processed(&mut self, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result {
+        self.report(ServiceFact::Processed {
+            consumer: None,
+            items: digests(items),
+        })
+        .await
+    }
+
+    /// Like [`Self::processed`], for one of several consumers.
+    ///
+    /// # Errors
+    /// As [`Self::accepted`].
+    pub async fn processed_by(
+        &mut self,
+        consumer: &str,
+        items: impl IntoIterator<Item = impl AsRef<[u8]>>,
+    ) -> Result {
+        self.report(ServiceFact::Processed {
+            consumer: Some(consumer.to_owned()),
+            items: digests(items),
+        })
+        .await
+    }
+
+    async fn report(&self, fact: ServiceFact) -> Result {
+        let scenario = self
+            .lab_state()
+            .recorder
+            .scenario()
+            .map_err(ErrorKind::Other.wrap())?;
+        if !scenario.setup.checks_delivery {
+            return Err(ErrorKind::Invalid.error(
+                "`accepted` and `processed` would not change the result; set `delivery` in `expect` to `at-least-once` or `exactly-once`",
+            ));
+        }
+        self.request(|recorded| LabCommand::Report { fact, recorded })
+            .await
+    }
+}
+
+fn digests(items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<Digest> {
+    items
+        .into_iter()
+        .map(|item| Digest::of(item.as_ref()))
+        .collect()
+}

@@ -1,0 +1,278 @@
+//! Waits until the workers of the applications have acknowledged their messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use lifeboat_engine::jetstream::{Connection, ConsumerInfo};
+use lifeboat_wait::{Probe, pause_for, until};
+
+use super::context::DrillContext;
+use super::locked::Locked;
+use super::patience::wait_at_most;
+use super::step_error::{Outcome, failed, not_run};
+use crate::checker::Activity;
+use crate::history::{AppConsumer, ServiceFact};
+use crate::model::{ConsumerRules, is_bucket};
+use lifeboat_archive::model::count;
+
+pub(crate) const CONSUMED_WITHIN: Duration = Duration::from_secs(300);
+/// After an election, a library can wait 30 seconds until its pull request expires.
+const IDLE: Duration = Duration::from_secs(35);
+/// The time for a worker to take a message after its `ack_wait`.
+const REDELIVERY_MARGIN: Duration = Duration::from_secs(10);
+/// Libraries wait five seconds for an acknowledgement. A service can then retry in the background.
+const RETRY_WITHIN_US: u64 = 6_000_000;
+/// The time for a worker to send what it has buffered.
+const QUIET: Duration = Duration::from_millis(50);
+
+/// Why a consumer is not finished.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Lag {
+    Backlog {
+        messages: u64,
+        ack_floor: u64,
+        redelivery: Duration,
+    },
+    Missing,
+    Unknown(String),
+}
+
+type Lags = BTreeMap<AppConsumer, Lag>;
+
+/// One wait for the messages that the streams have at its start, because applications can publish without an end.
+struct Round<'c, 'a> {
+    context: &'c DrillContext<'a>,
+    idle: Option<Duration>,
+    last_sequences: Locked<BTreeMap<String, u64>>,
+    progress: Locked<Progress>,
+}
+
+#[derive(Default)]
+struct Progress {
+    lags: Lags,
+    last_at: Option<Instant>,
+}
+
+impl DrillContext<'_> {
+    /// The consumers that applications read. Beside a worker, an ephemeral consumer counts only if it gets acknowledgements.
+    pub(crate) fn workers(&self) -> BTreeSet<AppConsumer> {
+        let mut workers = BTreeSet::new();
+        let mut observers = BTreeSet::new();
+        for app in self.apps.all() {
+            workers.extend(app.activity(Activity::durable_consumers));
+            for consumer in app.activity(Activity::ephemeral_consumers) {
+                match app.activity(|activity| activity.has_acknowledged(&consumer)) {
+                    true => workers.insert(consumer),
+                    false => observers.insert(consumer),
+                };
+            }
+        }
+        for stream in &self.setup.streams {
+            let names = stream.external_consumers.iter();
+            let existing = names.filter(|name| self.intent.lock().has_consumer(&stream.name, name));
+            workers.extend(existing.map(|name| AppConsumer {
+                stream: stream.name.clone(),
+                name: name.clone(),
+            }));
+        }
+        workers.retain(|consumer| !is_bucket(&consumer.stream));
+        observers.retain(|consumer| !is_bucket(&consumer.stream));
+        if workers.is_empty() {
+            observers
+        } else {
+            workers
+        }
+    }
+
+    /// Gives up after `idle` without progress. With `delivery`, the result then explains why, and otherwise the step fails.
+    pub(crate) async fn wait_consumed(&self, idle: Option<Duration>, within: Duration) -> Outcome {
+        let started = Instant::now();
+        let traffic = || {
+            self.apps
+                .total(|activity| activity.acknowledged + activity.delivered)
+        };
+        // Each worker can publish the messages of another one.
+        for _ in 0..self.workers().len() + 2 {
+            wait_at_most(Duration::from_micros(RETRY_WITHIN_US), || {
+                !self.expects_retry()
+            })
+            .await;
+            let before = traffic();
+            let round = Round {
+                context: self,
+                idle,
+                last_sequences: Locked::default(),
+                progress: Locked::default(),
+            };
+            let ended = until(within.saturating_sub(started.elapsed()), || round.probe()).await;
+            let stalled = ended
+                .map_err(|timed_out| not_run(format!("the workers are still busy; {timed_out}")))?;
+            if !stalled.is_empty() {
+                return self.give_up(stalled);
+            }
+            pause_for(QUIET).await;
+            if traffic() == before && !self.expects_retry() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the workers at the end of a drill whose result depends on them.
+    pub(crate) async fn finish_work(&self) -> Outcome {
+        let may_continue = self.apps.open_connections() > 0
+            || self
+                .apps
+                .named()
+                .iter()
+                .any(|app| !app.spec.command.is_empty() && app.is_running());
+        if !self.setup.checks_delivery || !may_continue || self.service.lock().has_stalled {
+            return Ok(());
+        }
+        self.wait_consumed(None, CONSUMED_WITHIN).await
+    }
+
+    fn expects_retry(&self) -> bool {
+        let newest = self
+            .apps
+            .all()
+            .iter()
+            .filter_map(|app| app.last_unsettled_publish_us())
+            .max();
+        newest
+            .is_some_and(|sent_at_us| self.recorder.history.now_us() < sent_at_us + RETRY_WITHIN_US)
+    }
+
+    fn give_up(&self, lags: Lags) -> Outcome {
+        let text = format!("the workers make no progress: {}", describe(&lags));
+        if lags.values().any(|lag| matches!(lag, Lag::Unknown(_))) {
+            return Err(not_run(text));
+        }
+        self.service.lock().has_stalled = true;
+        let missing = lags
+            .into_iter()
+            .filter_map(|(consumer, lag)| (lag == Lag::Missing).then_some(consumer));
+        self.record_service(ServiceFact::WorkStalled {
+            missing: missing.collect(),
+        });
+        if !self.setup.checks_delivery {
+            return Err(failed(text));
+        }
+        self.note(text);
+        Ok(())
+    }
+}
+
+impl Round<'_, '_> {
+    /// Is ready with the consumers that have stalled, or with none.
+    async fn probe(&self) -> Probe<Lags> {
+        let connection = match self.context.connection().await {
+            Ok(connection) => connection,
+            Err(error) => return Probe::Pending(error.reason().to_owned()),
+        };
+        let reads = self.context.workers().into_iter().map(async |consumer| {
+            let lag = self.read_lag(&connection, &consumer).await?;
+            Some((consumer, lag))
+        });
+        let lags = Lags::from_iter(join_all(reads).await.into_iter().flatten());
+        let idle_for = self.progress.lock().update(&lags);
+        match lags
+            .values()
+            .all(|lag| self.idle.unwrap_or_else(|| lag.patience()) <= idle_for)
+        {
+            true => Probe::Ready(lags),
+            false => Probe::Pending(describe(&lags)),
+        }
+    }
+
+    async fn read_lag(&self, connection: &Connection, consumer: &AppConsumer) -> Option<Lag> {
+        let stream = &consumer.stream;
+        let read = async {
+            if !self.last_sequences.lock().contains_key(stream) {
+                let last = connection.stream_info(stream).await?.state.last_seq;
+                self.last_sequences.lock().insert(stream.clone(), last);
+            }
+            connection.consumer(stream, &consumer.name).info().await
+        };
+        match read.await {
+            Ok(info) => Lag::of(&info, self.last_sequences.lock()[stream]),
+            Err(error) if error.is_consumer_not_found() => Some(Lag::Missing),
+            // The checker decides whether its messages are lost.
+            Err(error) if error.is_stream_not_found() => None,
+            Err(error) => Some(Lag::Unknown(error.to_string())),
+        }
+    }
+}
+
+impl Progress {
+    /// Returns the time since a consumer last advanced.
+    fn update(&mut self, lags: &Lags) -> Duration {
+        if self.lags.iter().any(|(consumer, earlier)| {
+            lags.get(consumer)
+                .is_none_or(|lag| lag.is_ahead_of(earlier))
+        }) {
+            self.last_at = None;
+        }
+        self.lags.clone_from(lags);
+        self.last_at.get_or_insert_with(Instant::now).elapsed()
+    }
+}
+
+impl Lag {
+    fn of(info: &ConsumerInfo, last_sequence: u64) -> Option<Self> {
+        let messages = info.num_pending.saturating_add(info.num_ack_pending);
+        let ack_floor = info.ack_floor.stream;
+        let redelivery = ConsumerRules(&info.config)
+            .redelivery_delays()
+            .max()
+            .filter(|_| info.num_ack_pending > 0);
+        (messages > 0 && ack_floor < last_sequence).then(|| Self::Backlog {
+            messages,
+            ack_floor,
+            redelivery: redelivery.unwrap_or_default(),
+        })
+    }
+
+    fn is_ahead_of(&self, earlier: &Self) -> bool {
+        match (self, earlier) {
+            (
+                Self::Backlog {
+                    messages,
+                    ack_floor,
+                    ..
+                },
+                Self::Backlog {
+                    messages: earlier_messages,
+                    ack_floor: earlier_floor,
+                    ..
+                },
+            ) => messages < earlier_messages || ack_floor > earlier_floor,
+            (Self::Backlog { .. }, Self::Missing | Self::Unknown(_)) => true,
+            (Self::Missing | Self::Unknown(_), _) => false,
+        }
+    }
+
+    fn patience(&self) -> Duration {
+        match self {
+            Self::Backlog { redelivery, .. } => {
+                IDLE.max(redelivery.saturating_add(REDELIVERY_MARGIN))
+            }
+            Self::Missing | Self::Unknown(_) => IDLE,
+        }
+    }
+}
+
+fn describe(lags: &Lags) -> String {
+    let texts = lags.iter().map(|(consumer, lag)| {
+        let state = match lag {
+            Lag::Backlog { messages, .. } => {
+                format!("has {}", count(*messages, "unacknowledged message"))
+            }
+            Lag::Missing => String::from("no longer exists"),
+            Lag::Unknown(reason) => format!("did not respond ({reason})"),
+        };
+        format!("consumer {} of {} {state}", consumer.name, consumer.stream)
+    });
+    Vec::from_iter(texts).join("; ")
+}

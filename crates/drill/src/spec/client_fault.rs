@@ -1,0 +1,75 @@
+//! The faults that test a service, and the messages that they can hit.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A message between an application and a server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum MessageKind {
+    /// A message to a stream
+    Publish,
+    /// The stream's acknowledgement of a publish
+    Acknowledgement,
+    /// A message from a consumer to its worker
+    Delivery,
+    /// The worker's acknowledgement of a delivery
+    WorkerAcknowledgement,
+    /// The server's response to a worker's acknowledgement
+    Confirmation,
+}
+
+/// A standard fault, which hits the traffic of a service and then ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Fault {
+    /// The first publish to each stream does not arrive
+    LostPublish,
+    /// The first acknowledgement of each stream does not arrive
+    LostAcknowledgement,
+    /// The first delivery of each consumer does not arrive
+    LostDelivery,
+    /// The first acknowledgement to each consumer does not arrive, nor does the first confirmation
+    LostWorkerAcknowledgement,
+    /// A connection stalls for three seconds
+    Delay,
+    /// All connections end, and consumers that expire within a minute are gone
+    Disconnect,
+    /// The leader of a stream crashes, and returns after the election
+    KilledLeader,
+    /// The servers restart one after the other
+    RollingRestart,
+    /// All servers crash and restart
+    FullRestart,
+    /// The leader of a stream crashes, and returns with an empty disk
+    LostDisk,
+}
+
+/// All standard faults, for [`RunningDrill::during`](crate::RunningDrill::during).
+pub const FAULTS: &[Fault] = &[
+    Fault::LostPublish,
+    Fault::LostAcknowledgement,
+    Fault::LostDelivery,
+    Fault::LostWorkerAcknowledgement,
+    Fault::Delay,
+    Fault::Disconnect,
+    Fault::KilledLeader,
+    Fault::RollingRestart,
+    Fault::FullRestart,
+    Fault::LostDisk,
+];
+
+impl fmt::Display for MessageKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}

@@ -1,0 +1,55 @@
+//! A stream that a client has created, in the form of a declared one.
+
+use serde_json::{Map, Value};
+
+use super::defined::StreamDetails;
+use super::{StreamSpec, as_usize, example_subject, subjects_of};
+use crate::model::{Routing, StreamSource};
+use crate::spec::stream_expect::StreamExpectation;
+use lifeboat_archive::model::{Retention, upstreams};
+
+impl StreamSpec {
+    pub(crate) fn of_client(name: &str, config: &Map<String, Value>) -> Self {
+        let mut copied = Vec::from_iter(upstreams(config).map(str::to_owned));
+        let source = if name.starts_with("OBJ_") {
+            StreamSource::Objects
+        } else if copied.is_empty() {
+            StreamSource::Publishers
+        } else if config.get("mirror").is_some_and(Value::is_object) {
+            StreamSource::Mirror(copied.remove(0))
+        } else {
+            StreamSource::Sources(copied)
+        };
+        Self {
+            name: name.to_owned(),
+            source,
+            subject: subjects_of(config)
+                .find_map(example_subject)
+                .unwrap_or_default(),
+            keys: None,
+            consumers: Vec::new(),
+            idle_consumers: Vec::new(),
+            external_consumers: Vec::new(),
+            later_consumers: Vec::new(),
+            consumer_replicas: None,
+            has_standby: false,
+            ack_limit: None,
+            nodes: Vec::new(),
+            replicas: config
+                .get("num_replicas")
+                .and_then(Value::as_u64)
+                .map_or(1, as_usize),
+            expected_replicas: None,
+            retention: Retention::from_config(config),
+            in_memory: config
+                .get("storage")
+                .is_some_and(|storage| storage == "memory"),
+            config: config.clone(),
+            expect: StreamExpectation::default(),
+            details: StreamDetails {
+                routing: Routing::of(config),
+                ..StreamDetails::default()
+            },
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Waits until the workers of the applications are done.
+
+use super::prelude::*;
+use crate::environment::{CONSUMED_WITHIN, wait_at_most};
+use crate::spec::Time;
+
+/// A service can start its worker in the background.
+const WORKER_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// Wait until your clients have acknowledged all messages of their consumers
+///
+/// The step fails if the workers stall. With `delivery` in `[expect]`, the step then returns, and the result names the cause.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WaitConsumed {
+    /// Time without progress after which the workers have stalled [default: 35s, and longer than `ack_wait`]
+    idle: Option<Time>,
+    /// Time limit for workers that make progress [default: 5m]
+    within: Option<Within>,
+}
+
+impl fmt::Display for WaitConsumed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("wait until the workers have consumed their messages")
+    }
+}
+
+impl Action for WaitConsumed {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
+    fn check(&self, _scope: &mut Scope) -> Result<()> {
+        Ok(())
+    }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if !wait_at_most(WORKER_WITHIN, || !context.workers().is_empty()).await {
+            return Err(not_run(
+                "no recorded client uses a consumer; start your worker at the address of the drill, or remove this step",
+            ));
+        }
+        let within = self.within.map_or(CONSUMED_WITHIN, |within| *within);
+        context
+            .wait_consumed(self.idle.as_deref().copied(), within)
+            .await
+    }
+}
