@@ -33,7 +33,7 @@ type Drill struct {
 }
 
 // Start starts a cluster and its streams. When the test ends, [Drill.Finish] runs. If the
-// test has failed or was skipped by then, the servers only stop, and their logs stay.
+// test has failed by then, the findings are logged, and the logs of the servers stay.
 func Start(t testing.TB, config Config) *Drill {
 	t.Helper()
 	d := &Drill{t: t}
@@ -54,8 +54,21 @@ func (d *Drill) cleanUp() {
 			d.t.Logf("lifeboat:\n%s", progress)
 		}
 	}()
-	if !d.isFinished && !d.t.Failed() && !d.t.Skipped() {
+	switch {
+	case d.isFinished || d.t.Skipped():
+	case d.t.Failed():
+		d.explainFailure()
+	default:
 		d.Finish()
+	}
+}
+
+// explainFailure puts the findings beside the test's own failure.
+func (d *Drill) explainFailure() {
+	d.t.Helper()
+	var response finishResponse
+	if d.lab.request(Fields{"request": "finish", "test_failed": true}, &response) == nil {
+		d.t.Logf("lifeboat has checked the drill:\n%s\nlogs: %s", response.Text, d.Artifacts)
 	}
 }
 

@@ -7,8 +7,11 @@ cluster. At the end, Lifeboat reads every replica, and checks each acknowledged 
 from ._drill import Drill, drill
 from ._errors import DrillFailed, Error, StepFailed
 from ._results import Finding, Result, Status
+from ._steps import FAULTS
+from ._sync import SyncDrill
 
 __all__ = [
+    "FAULTS",
     "Drill",
     "DrillFailed",
     "Error",
@@ -16,5 +19,6 @@ __all__ = [
     "Result",
     "Status",
     "StepFailed",
+    "SyncDrill",
     "drill",
 ]

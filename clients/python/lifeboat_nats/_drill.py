@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Literal
 
-from ._errors import DrillFailed, Error
+from ._errors import DrillFailed, Error, StepFailed
+from ._failure import attach, describe, is_failure
+from ._items import Item, batches
 from ._lab import PROTOCOL, Lab
 from ._results import Result, Status, read_result, read_status
 from ._steps import Steps
@@ -36,7 +39,7 @@ def drill(
     :param nodes: Number of nodes, named `n1`, `n2` and so on [default: 3].
     :param streams: Streams to create, each with the fields of `[[stream]]`.
     :param server_config: A nats-server configuration whose limits and timing apply.
-    :param expect: Fields of `[expect]`, such as `{"lost": "after-backup"}`.
+    :param expect: Fields of `[expect]`, such as `{"delivery": "exactly-once"}`.
     :param scenario: Other fields of a scenario file, such as `workload`.
     :param file: A scenario file or a built-in drill, instead of all of the above.
     :param server_version: Version of nats-server, such as `"2.14"`. A missing one
@@ -86,8 +89,8 @@ def _name_of_test() -> str:
 class Drill(Steps):
     """A running cluster. Lifeboat records the traffic at its addresses.
 
-    Leaving `async with` calls `finish`. After an exception, it only stops the servers,
-    and keeps their logs.
+    Leaving `async with` calls `finish`. After an exception, it adds the findings and
+    the logs to that exception.
     """
 
     url: str
@@ -107,6 +110,7 @@ class Drill(Steps):
         self._start = start
         self._lab: Lab | None = None
         self._result: Result | None = None
+        self._has_steps = False
 
     async def __aenter__(self) -> Drill:
         __tracebackhide__ = True
@@ -138,8 +142,74 @@ class Drill(Steps):
         try:
             if exception is None and self._result is None:
                 await self.finish()
+            elif exception and is_failure(exception) and self._result is None:
+                attach(exception, await self._explain_failure())
         finally:
             self._running().close()
+
+    async def _explain_failure(self) -> str:
+        """Finish the drill of a test that has failed. It keeps its artifacts."""
+        lab = self._running()
+        if lab.is_busy:
+            return f"Lifeboat was interrupted in a step; see {self.artifacts}"
+        try:
+            if self._result is None:
+                response = await lab.request("finish", test_failed=True)
+                self._result = read_result(response)
+        except Error as error:
+            return f"Lifeboat could not check the drill: {error}"
+        return describe(self._result)
+
+    async def _recover_before_finish(self) -> None:
+        """Bring back the nodes that a test has left down."""
+        if self._has_steps and self._result is None:
+            await self.recover()
+
+    @contextlib.asynccontextmanager
+    async def during(self, fault: str) -> AsyncIterator[None]:
+        """Let one of the `FAULTS` hit the messages that are sent inside the block.
+
+        The cluster recovers beside the block, whose end waits for that. The drill is
+        inconclusive if the fault meets no traffic.
+        """
+        __tracebackhide__ = True
+        await self.step("begin_fault", {"fault": fault})
+        try:
+            yield
+        except Exception:
+            await self._end_fault_after_error()
+            raise
+        await self.end_fault()
+
+    async def _end_fault_after_error(self) -> None:
+        """The test can expect its error, and continue. The result has any other one."""
+        with contextlib.suppress(Error, StepFailed):
+            if not self._running().is_busy:
+                await self.end_fault()
+
+    async def accepted(self, items: Iterable[Item]) -> None:
+        """Report the messages that the service has accepted from its callers.
+
+        The others need not be stored. Repeated calls add items.
+
+        :param items: The exact payload or the `Nats-Msg-Id` of each message.
+        """
+        __tracebackhide__ = True
+        for batch in batches(items):
+            await self._running().request("accepted", items=batch)
+
+    async def processed(
+        self, items: Iterable[Item], *, consumer: str | None = None
+    ) -> None:
+        """Report the work that the service has done. Repeated calls add items.
+
+        :param items: The exact payload or the `Nats-Msg-Id` of a message, for each
+            time that its work was done.
+        :param consumer: The consumer of this work, if the service has several.
+        """
+        __tracebackhide__ = True
+        for batch in batches(items):
+            await self._running().request("processed", items=batch, consumer=consumer)
 
     async def step(self, name: str, fields: object = None) -> list[str]:
         """Run a step as a scenario file has it: `step("kill", {"node": "n2"})`.
@@ -147,6 +217,7 @@ class Drill(Steps):
         Returns the nodes that the step has selected or added.
         """
         __tracebackhide__ = True
+        self._has_steps = True
         step = {name: {} if fields is None else fields}
         return self._end_step(await self._running().request("step", step=step))
 

@@ -9,7 +9,7 @@ import json
 import os
 import shutil
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 
 from ._errors import Error, StepFailed
 from ._values import Json, to_json
@@ -58,13 +58,20 @@ class Lab:
             raise Error(f"can't run {program}: {error}", "not-started") from error
         self._thread = ThreadPoolExecutor(max_workers=1)
         self._is_closed = False
+        self._last_exchange: Future[Json] | None = None
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a request still runs, such as a step that the test has cancelled."""
+        return self._last_exchange is not None and not self._last_exchange.done()
 
     async def request(self, request: str, **fields: object) -> Json:
         __tracebackhide__ = True
         if self._is_closed:
             raise Error("the drill has ended", "invalid")
         line = json.dumps({"request": request, **fields}, default=to_json)
-        response = await asyncio.wrap_future(self._thread.submit(self._exchange, line))
+        self._last_exchange = self._thread.submit(self._exchange, line)
+        response = await asyncio.wrap_future(self._last_exchange)
         if response["response"] != "error":
             return response
         if response["kind"] == "step-failed":
