@@ -47,6 +47,15 @@ impl Project {
         command
     }
 
+    /// Runs the test of `examples/billing`. The arguments are those of `lifeboat_tests.service.run`.
+    fn run_example_service(&self, language: &str, arguments: &str) {
+        let mut python = self.command(root().join("target/venv/bin/python"));
+        python
+            .args(["-m", "lifeboat_tests.service.run", language])
+            .args(arguments.split(' '));
+        assert!(output_of(&mut python, 0).contains("1 of 1 as expected"));
+    }
+
     /// The directories of clusters and of runs.
     fn leftovers(&self) -> Vec<String> {
         let mut names = [self.0.leftovers(), entries(self.0.home.path())].concat();

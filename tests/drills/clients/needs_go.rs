@@ -58,6 +58,7 @@ fn lost_messages_and_failed_steps_fail_the_test() {
         "--- FAIL: TestFailingLoss",
         "--- FAIL: TestFailingStep",
         "unknown node `n7`",
+        "lifeboat has checked the drill",
     ] {
         assert!(output.contains(text), "{text}: {output}");
     }
@@ -94,4 +95,11 @@ async fn a_killed_runner_leaves_nothing() {
     project
         .expect_cleanup_after_kill(own_cases(&project, "^TestParallelWait"))
         .await;
+}
+
+#[rstest::rstest]
+#[case::correct("correct")]
+#[case::mistaken("mistaken")]
+fn example_service_has_the_expected_results(#[case] arguments: &str) {
+    Project::new().run_example_service("go", arguments);
 }

@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use rstest::rstest;
+
 use super::{LOSS, PARALLEL_TESTS, Project, output_of, shown_code};
 use crate::support::root;
 
@@ -39,6 +41,36 @@ fn lost_messages_fail_the_test() {
     );
 }
 
+#[rstest]
+#[case::publishers("test_publishers")]
+#[case::workers("test_workers")]
+#[case::own_streams("test_own_streams")]
+#[case::plugin("test_plugin")]
+fn services_are_judged(#[case] module: &str) {
+    let arguments = format!("-p pytester --pyargs lifeboat_tests.service.{module}");
+    output_of(&mut pytest(&Project::new(), &arguments), 0);
+}
+
+#[rstest]
+#[case::after_a_restart("correct --only full-restart")]
+#[case::with_two_mistakes("mistaken --only retries-without-id acknowledges-before-work")]
+#[ignore = "slow"]
+#[case::correct("correct")]
+#[ignore = "slow"]
+#[case::mistaken("mistaken")]
+fn example_service_has_the_expected_results(#[case] arguments: &str) {
+    Project::new().run_example_service("python", arguments);
+}
+
+#[test]
+fn manual_shows_the_test_of_the_example() {
+    let test = fs::read_to_string(root().join("examples/billing/python/test_shop.py")).unwrap();
+    assert_eq!(
+        shown_code("docs/embed/service.md", &["import "]).trim(),
+        test.trim()
+    );
+}
+
 mod needs_containers {
     use super::{LOSS, Project, output_of, pytest};
 
@@ -71,8 +103,10 @@ fn tests_of_the_manual_pass() {
     let tests = shown_code("docs/embed/python.md", &["import ", "async def "]);
     assert!(tests.contains(&shown_code("README.md", &["import "])));
     fs::write(project.path("test_recovery.py"), &tests).unwrap();
-    let output = output_of(&mut pytest(&project, "test_recovery.py"), 0);
-    // One of the four runs on two versions.
+    let output = output_of(
+        &mut pytest(&project, "-p lifeboat_nats.pytest_plugin test_recovery.py"),
+        0,
+    );
     assert!(output.contains("5 passed"), "{output}");
 }
 

@@ -1,0 +1,10 @@
+module shop
+
+go 1.19
+
+require (
+	github.com/nats-io/nats.go v1.22.1
+	lifeboat v0.0.0
+)
+
+replace lifeboat => ../../../clients/go

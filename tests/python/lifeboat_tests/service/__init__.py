@@ -1,0 +1,1 @@
+"""Tests of `delivery`, of the faults of clients, and of the plugin for pytest."""
