@@ -103,6 +103,15 @@ fn check_scope(model: &Model<'_>, report: &mut Draft) {
         report
             .drill()
             .not_checked("the scenario has no stream, so no loss can be detected");
+    } else if !has_messages
+        && index.service.expected.is_some()
+        && index
+            .service
+            .attempts
+            .iter()
+            .any(|attempt| !attempt.asks_for_ack)
+    {
+        report.drill().not_checked("the clients published without asking for an acknowledgement; use the publish of JetStream");
     } else if !has_messages && rules.streams.keys().all(is_unjudged) {
         report
             .drill()

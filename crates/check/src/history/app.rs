@@ -6,6 +6,10 @@ use serde_json::{Map, Value};
 use super::outcome::PublishOutcome;
 use lifeboat_archive::model::Digest;
 
+/// Why a publish of an application is rejected if no stream receives it.
+#[doc(hidden)]
+pub const NO_RESPONDERS: &str = "no responders";
+
 /// An event of an application.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -41,4 +41,7 @@ pub(crate) use packed::number_of;
 pub use service::DeliveryGuarantee;
 pub use timed_event::TimedEvent;
 #[doc(hidden)]
-pub use {app::AppReset, service::ServiceFact};
+pub use {
+    app::{AppReset, NO_RESPONDERS},
+    service::ServiceFact,
+};

@@ -4,8 +4,8 @@ use super::prelude::*;
 use crate::environment::{CONSUMED_WITHIN, wait_at_most};
 use crate::spec::Time;
 
-/// A service can start its worker in the background.
-const WORKER_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
+/// A service can start its worker in the background, and a library takes its time to replace an ordered consumer.
+const WORKER_WITHIN: std::time::Duration = std::time::Duration::from_secs(20);
 
 /// Wait until your clients have acknowledged all messages of their consumers
 ///

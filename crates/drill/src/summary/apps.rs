@@ -9,16 +9,23 @@ const MAX_RANGES: usize = 3;
 
 /// Returns a paragraph for each application of a run.
 pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
+    let Details { apps, delivery, .. } = Details::read(&run.artifacts);
+    let has_other_losses = delivery.is_some_and(|delivery| {
+        delivery.never_stored + delivery.given_up + delivery.not_processed.unwrap_or(0) > 0
+    });
     let paragraph = |app: &AppMetrics| {
         let mut lines = vec![format!(
             "{} on {}: app {}",
             run.scenario, run.server, app.name
         )];
-        let answers = app_answers(app).into_iter();
+        let mut answers = app_answers(app);
+        if has_other_losses {
+            let [(_, lost), ..] = &mut answers;
+            lost.push_str(" that a stream had acknowledged; see `delivery` for the other messages");
+        }
         lines.extend(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
         lines.join("\n")
     };
-    let apps = Details::read(&run.artifacts).apps;
     apps.iter().map(paragraph).collect()
 }
 

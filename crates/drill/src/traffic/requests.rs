@@ -7,7 +7,9 @@ use std::collections::{HashMap, VecDeque};
 use super::frames::{FrameError, Message};
 use super::jetstream::{Purpose, Response, configured_stream, found_consumer, resumption};
 use super::publishes::{Batches, Publish, Sink};
-use crate::history::{AppConsumer, AppEvent, AppPublish, AppRemoval, AppReset, PublishOutcome};
+use crate::history::{
+    AppConsumer, AppEvent, AppPublish, AppRemoval, AppReset, NO_RESPONDERS, PublishOutcome,
+};
 
 /// The most bytes of waiting requests.
 pub(super) const MAX_BYTES: usize = 64 << 20;
@@ -161,7 +163,7 @@ impl Requests {
             Kind::Publish(messages) => {
                 let response = response();
                 let is_duplicate = response.as_ref().is_some_and(|one| one.duplicate);
-                let reason = is_refused.then(|| String::from("no responders"));
+                let reason = is_refused.then(|| String::from(NO_RESPONDERS));
                 let refusal = reason.map(|reason| PublishOutcome::Rejected { reason });
                 match refusal.or_else(|| response?.into_outcome()) {
                     Some(PublishOutcome::Acknowledged(_)) if request.is_ambiguous => {

@@ -10,7 +10,7 @@ import nats
 import pytest
 from lifeboat_nats import Error
 from lifeboat_tests.client.orders import ORDERS
-from lifeboat_tests.service.small_shop import open_shop
+from lifeboat_tests.service.small_shop import PATIENCE, open_shop
 
 
 @pytest.mark.parametrize(
@@ -86,10 +86,38 @@ async def test_counts_match_the_stream_after_random_losses(seed: int) -> None:
         )
 
 
-async def test_equal_payloads_are_no_duplicates() -> None:
+@pytest.mark.parametrize(
+    ("accepted", "verdict"), [("", "inconclusive"), ("aba", "pass"), ("ab", "fail")]
+)
+async def test_only_the_test_knows_whether_an_equal_payload_is_a_repeat(
+    accepted: str, verdict: str
+) -> None:
     async with open_shop() as shop:
-        await shop.place("paid", "paid", "paid")
-        await shop.expect("pass", sent=3, stored_again=0)
+        await shop.place(*"aba")
+        if accepted:
+            await shop.drill.accepted(list(accepted))
+        await shop.expect(verdict, stored_again=int(verdict == "fail"))
+
+
+async def test_outbox_may_send_its_batch_again_with_new_timestamps() -> None:
+    first, second = {"Nats-Msg-Id": "1"}, {"Nats-Msg-Id": "2"}
+    async with open_shop() as shop:
+        await shop.drill.drop_message("publish", after=1)
+        await shop.js.publish("orders.new", b"1 at noon", headers=first)
+        await shop.place_in_vain("2 at noon", **second)
+        await shop.js.publish("orders.new", b"1 later", headers=first)
+        await shop.js.publish("orders.new", b"2 later", headers=second)
+        await shop.expect("pass", sent=2)
+
+
+async def test_subject_without_a_stream_is_named() -> None:
+    async with open_shop() as shop:
+        await shop.place("a")
+        with pytest.raises(nats.errors.NoRespondersError):
+            await shop.client.request("another.service", timeout=PATIENCE)
+        with pytest.raises(nats.errors.Error):
+            await shop.js.publish("order.new", b"b", headers={"Nats-Msg-Id": "b"})
+        await shop.expect("fail", "No stream listens on order.new", never_stored=1)
 
 
 async def test_equal_payloads_after_a_timeout_prove_nothing() -> None:
@@ -97,7 +125,7 @@ async def test_equal_payloads_after_a_timeout_prove_nothing() -> None:
         async with shop.drill.during("lost-publish"):
             await shop.place_in_vain("paid")
             await shop.place("paid", "paid")
-        await shop.expect("inconclusive", "its own payload", unknown=1)
+        await shop.expect("inconclusive", "not checked (orders.new", never_stored=0)
 
 
 async def test_evicted_message_without_acknowledgement_is_unknown() -> None:

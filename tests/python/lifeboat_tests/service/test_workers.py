@@ -123,6 +123,55 @@ async def test_result_of_a_redelivery_needs_an_id(
         await shop.expect(verdict, delivered_again=1, stored_again=int(not headers))
 
 
+@pytest.mark.parametrize(
+    ("stream", "policy"),
+    [
+        ({"retention": "interest"}, "all"),
+        ({}, "new"),
+        ({"max_msgs_per_subject": 1}, "all"),
+    ],
+)
+async def test_message_that_no_worker_is_offered_is_given_up(
+    stream: dict[str, object], policy: str
+) -> None:
+    async with open_shop("at-least-once", **stream) as shop:
+        await shop.place("a")
+        orders = await shop.subscribe(deliver_policy=policy)
+        await shop.place("b")
+        assert await complete(orders, 1) == "b"
+        await shop.expect("fail", given_up=1)
+
+
+@pytest.mark.parametrize(
+    ("retention", "verdict"), [("limits", "pass"), ("workqueue", "fail")]
+)
+async def test_only_a_queue_needs_a_worker_for_each_subject(
+    retention: str, verdict: str
+) -> None:
+    async with open_shop(retention=retention) as shop:
+        await shop.subscribe(filter_subjects=["orders.paid"])
+        await shop.place("a")
+        await shop.expect(verdict, "no consumer selects that subject")
+
+
+@pytest.mark.parametrize(
+    ("repeats", "verdict", "text"),
+    [(1, "fail", "also if it is a repeat"), (0, "inconclusive", "gave up on the")],
+)
+async def test_lost_acknowledgement_has_to_be_sent_again(
+    repeats: int, verdict: str, text: str
+) -> None:
+    async with open_shop() as shop:
+        orders = await shop.subscribe(ack_wait=TIMEOUT)
+        await shop.place("a")
+        async with shop.drill.during("lost-worker-acknowledgement"):
+            await (await receive(orders)).ack()
+        for _ in range(repeats):
+            await receive(orders)
+        await shop.drill.wait_consumed(idle=TIMEOUT)
+        await shop.expect(verdict, text)
+
+
 async def test_reader_of_the_test_need_not_finish() -> None:
     async with open_shop() as shop:
         await shop.place(*"ab")

@@ -53,6 +53,7 @@ impl DeliveryMetrics {
             expected: service.index.service.expected,
             sent: service
                 .journeys()
+                .chain(&service.strays)
                 .filter(|journey| journey.sending.is_some())
                 .count() as u64,
             never_stored: problems.count(Harm::NeverStored),
@@ -63,7 +64,7 @@ impl DeliveryMetrics {
             delivered_again,
             not_processed: has_report.then(|| problems.count(Harm::NotProcessed)),
             processed_again: has_report.then(|| problems.count(Harm::ProcessedAgain)),
-            unknown: problems.count(Harm::Unknown),
+            unknown: problems.count(Harm::Unknown) + problems.count(Harm::PossibleRepeat),
         }
     }
 }

@@ -15,7 +15,7 @@ pub use metrics::DeliveryMetrics;
 
 use super::draft::Draft;
 use super::state::Model;
-use problem::Problems;
+use problem::{Harm, Problems};
 use service::Service;
 
 /// Returns nothing if the drill has neither applications nor an expectation.
@@ -35,6 +35,9 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
     if let Some(expected) = index.service.expected {
         if service.journeys().next().is_none() {
             report.drill().not_checked("`delivery` was not checked, because no recorded client used a stream other than a bucket");
+        }
+        if index.service.stall.is_some() && problems.count(Harm::Waiting) == 0 {
+            report.drill().not_checked("`wait_consumed` gave up on the workers, although they have acknowledged each message once; check that they still run, and that their consumers exist");
         }
         wording::add_findings(&problems, expected, report);
     }

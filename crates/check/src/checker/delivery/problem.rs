@@ -15,6 +15,10 @@ pub(super) enum Harm {
     Replayed,
     /// The message was never stored, and the service has reported that to its caller.
     Refused,
+    /// No worker selects the message, which can be meant for another service.
+    Unselected,
+    /// The message is either a repeat, or another one with the same content.
+    PossibleRepeat,
     Unknown,
 }
 
@@ -29,12 +33,17 @@ pub(super) enum Cause<'a> {
         error: &'a str,
     },
     NeverSent,
+    NoStream {
+        subject: &'a str,
+    },
     ReusedId,
     RetryWithoutId,
     RetryWithNewId,
     ShortDuplicateWindow,
     ResultWithoutStableId,
     // Workers
+    LateConsumer,
+    NoFilter,
     NotReconnected,
     NotAcknowledged,
     StoppedFetching,

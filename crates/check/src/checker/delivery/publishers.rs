@@ -18,7 +18,24 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
             .filter(|items| !is_understood || items.concerns(&stream.journeys));
         check_stream(stream, own, problems);
     }
-    let unmatched = accepted.map_or(0, |items| items.count_unmatched(service.journeys()));
+    let due = Vec::from_iter(
+        service
+            .strays
+            .iter()
+            .filter(|stray| accepted.as_ref().is_none_or(|items| items.contains(stray))),
+    );
+    if let Some(first) = due.first() {
+        problems.add_unrecorded(
+            due.len(),
+            Harm::NeverStored,
+            Cause::NoStream {
+                subject: first.subject(),
+            },
+        );
+    }
+    let unmatched = accepted.map_or(0, |items| {
+        items.count_unmatched(service.journeys().chain(&service.strays))
+    });
     match is_understood {
         true => problems.add_unrecorded(unmatched, Harm::NeverStored, Cause::NeverSent),
         false => problems.add_unrecorded(unmatched, Harm::Unknown, Cause::UnknownItems("accepted")),
@@ -41,6 +58,18 @@ fn check_stream<'a>(
         };
         let is_accepted = accepted.as_mut().is_none_or(|items| items.take(journey));
         let (harm, cause) = match journey.storage {
+            Storage::Once if sending.kind == SendingKind::Twin => match &accepted {
+                Some(items) if !is_accepted && items.contains(journey) => {
+                    match sending.first.id() {
+                        Some(_) => (Harm::StoredAgain, Cause::RetryWithNewId),
+                        None => (Harm::StoredAgain, Cause::RetryWithoutId),
+                    }
+                }
+                None if sending.first.id().is_none() => {
+                    (Harm::PossibleRepeat, Cause::EqualPayloads)
+                }
+                Some(_) | None => continue,
+            },
             Storage::Once => continue,
             Storage::Never | Storage::Unseen if !is_accepted => {
                 (Harm::Refused, cause_of_absence(sending))

@@ -8,6 +8,8 @@ use crate::model::is_bucket;
 pub(super) struct Service<'a> {
     pub(super) index: &'a HistoryIndex<'a>,
     pub(super) streams: Vec<ServiceStream<'a>>,
+    /// See [`Model::strays`].
+    pub(super) strays: Vec<Journey<'a>>,
 }
 
 pub(super) struct ServiceStream<'a> {
@@ -19,7 +21,7 @@ pub(super) struct ServiceStream<'a> {
 
 impl<'a> Service<'a> {
     pub(super) fn of(model: &'a Model<'a>) -> Self {
-        let redeliveries = model.redeliveries();
+        let setbacks = model.setbacks();
         let end_us = model.index.service.steps_ended_us.unwrap_or(u64::MAX);
         let mut streams = Vec::new();
         // Writing a key twice does no harm, and a watcher need not see every value.
@@ -27,7 +29,7 @@ impl<'a> Service<'a> {
             .streams()
             .filter(|check| !is_bucket(check.stream.name))
         {
-            let mut journeys = check.journeys(&redeliveries);
+            let mut journeys = check.journeys(&setbacks);
             journeys.retain(|journey| journey.sent_at_us() <= end_us);
             streams.push(ServiceStream {
                 name: check.stream.name,
@@ -47,6 +49,7 @@ impl<'a> Service<'a> {
         Self {
             index: model.index,
             streams,
+            strays: model.strays(&setbacks),
         }
     }
 

@@ -9,10 +9,12 @@ use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Work, Worker};
 use crate::history::{AppEvent, Event};
 use crate::model::ConsumerRules;
+use lifeboat_archive::model::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     let lacks_connection = lacks_connection(service.index);
     for stream in &service.streams {
+        check_unclaimed(stream, service.index, problems);
         for worker in &stream.workers {
             check_worker(
                 stream,
@@ -69,6 +71,56 @@ fn check_worker<'a>(
     }
 }
 
+/// Finds the messages that none of the workers of their stream is offered.
+fn check_unclaimed<'a>(
+    stream: &ServiceStream<'a>,
+    index: &HistoryIndex<'_>,
+    problems: &mut Problems<'a>,
+) {
+    let Some(first) = stream
+        .workers
+        .first()
+        .filter(|worker| !worker.may_be_observer())
+    else {
+        return;
+    };
+    let is_queue = first.check.stream_rules.retention.policy == RetentionPolicy::WorkQueue;
+    let accepted = Items::new(index.service.accepted.iter().flatten());
+    let processed = Items::new(
+        index
+            .service
+            .processed
+            .values()
+            .flat_map(|report| &report.items),
+    );
+    for journey in stream
+        .journeys
+        .iter()
+        .filter(|journey| journey.sending.is_some())
+    {
+        let Some(entry) = journey.entries.first() else {
+            continue;
+        };
+        let is_settled =
+            |worker: &Worker<'a>| worker.work(journey).is_some() || worker.is_withdrawn(entry);
+        if stream.workers.iter().any(is_settled) || processed.contains(journey) {
+            continue;
+        }
+        let (harm, cause) = if stream
+            .workers
+            .iter()
+            .any(|worker| worker.consumer().matches(entry.subject))
+        {
+            (Harm::GivenUp, Cause::LateConsumer)
+        } else if is_queue || (accepted.contains(journey) && !index.service.processed.is_empty()) {
+            (Harm::Waiting, Cause::NoFilter)
+        } else {
+            (Harm::Unselected, Cause::NoFilter)
+        };
+        problems.add(&stream.part(), journey, harm, cause);
+    }
+}
+
 fn cause_of_wait<'a>(worker: &Worker<'a>, lacks_connection: bool) -> Cause<'a> {
     if lacks_connection {
         Cause::NotReconnected
@@ -116,8 +168,9 @@ fn is_volatile(worker: &Worker<'_>) -> bool {
 
 /// Whether a connection ended after the last fault, and none replaced it while the drill waited for the workers.
 fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
+    let disconnection = index.service.disconnections.last().copied();
     let fault = index.faults.last().map(|fault| fault.start_event);
-    let Some(start) = fault.max(index.service.last_disconnection) else {
+    let Some(start) = fault.max(disconnection) else {
         return false;
     };
     let end = index
@@ -135,6 +188,6 @@ fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
     match index.service.stall {
         Some(_) => opened < closed,
         // The test can have closed the connections itself, unless a fault has closed all.
-        None => opened == 0 && index.service.last_disconnection == Some(start),
+        None => opened == 0 && disconnection == Some(start),
     }
 }

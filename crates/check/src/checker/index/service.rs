@@ -14,7 +14,7 @@ pub(crate) struct ServiceIndex<'a> {
     pub(crate) accepted: Option<Vec<Digest>>,
     /// By the consumer, if the test has named one.
     pub(crate) processed: BTreeMap<Option<&'a str>, WorkReport>,
-    pub(crate) last_disconnection: Option<EventNumber>,
+    pub(crate) disconnections: Vec<EventNumber>,
     pub(crate) missed_faults: Vec<&'a str>,
     pub(crate) stall: Option<Stall<'a>>,
     pub(crate) steps_ended_us: Option<u64>,
@@ -55,7 +55,7 @@ impl<'a> ServiceIndex<'a> {
                 report.items.extend(items);
                 report.event = event;
             }
-            ServiceFact::Disconnected => self.last_disconnection = Some(event),
+            ServiceFact::Disconnected => self.disconnections.push(event),
             ServiceFact::FaultMissed { reason } => self.missed_faults.push(reason),
             ServiceFact::WorkStalled { missing } => self.stall = Some(Stall { event, missing }),
             ServiceFact::StepsEnded => self.steps_ended_us = Some(at_us),

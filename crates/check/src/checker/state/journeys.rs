@@ -4,15 +4,14 @@
 //! sequence that no acknowledged message explains.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
 
 use serde_json::Value;
 
 use super::reason::Fate;
-use super::sendings::{Sending, SendingKind, group};
+use super::sendings::{Sending, SendingKind, Setbacks, group};
 use super::stream::{Model, StreamCheck};
 use crate::checker::index::{Attempt, Key};
-use crate::history::PublishOutcome;
+use crate::history::{NO_RESPONDERS, PublishOutcome};
 use crate::model::matches;
 use lifeboat_archive::model::Digest;
 
@@ -83,9 +82,25 @@ impl<'a> Journey<'a> {
     }
 }
 
-impl Model<'_> {
-    /// The times from each delivery to an application until its repeat.
-    pub(crate) fn redeliveries(&self) -> Vec<Range<u64>> {
+impl<'a> Model<'a> {
+    /// The messages for a subject on which no stream listens. Only their ID distinguishes them from requests to other clients.
+    pub(crate) fn strays(&self, setbacks: &Setbacks) -> Vec<Journey<'a>> {
+        let attempts = self.index.service.attempts.iter().filter(|attempt| {
+            matches!(&attempt.publish.outcome, PublishOutcome::Rejected { reason } if reason == NO_RESPONDERS)
+                && attempt.id().is_some()
+                && self.streams().all(|check| check.stream.config().is_some() && !check.listens_on(&attempt.publish.subject))
+        });
+        let sendings = group(attempts.copied().collect(), setbacks).into_iter();
+        sendings
+            .map(|sending| Journey {
+                sending: Some(sending),
+                entries: Vec::new(),
+                storage: Storage::Never,
+            })
+            .collect()
+    }
+
+    pub(crate) fn setbacks(&self) -> Setbacks {
         let consumers = self
             .streams
             .values()
@@ -102,20 +117,23 @@ impl Model<'_> {
                 );
             }
         }
-        spans
+        Setbacks {
+            redeliveries: spans,
+            outages: self.index.faults.len() + self.index.service.disconnections.len(),
+        }
     }
 }
 
 impl<'a> StreamCheck<'a> {
     /// Returns the journeys of all messages. There are none if no application has used the stream.
-    pub(crate) fn journeys(&self, redeliveries: &[Range<u64>]) -> Vec<Journey<'a>> {
+    pub(crate) fn journeys(&self, setbacks: &Setbacks) -> Vec<Journey<'a>> {
         let attempts = self.attempts();
         if attempts.is_empty() && self.stream.app_events.is_empty() {
             return Vec::new();
         }
         let mut entries = self.entries();
         let may_hide_entries = self.may_hide_entries(&entries);
-        let sendings = group(attempts, redeliveries);
+        let sendings = group(attempts, setbacks);
         let mut owned: Vec<Vec<_>> = Vec::new();
         for sending in &sendings {
             let keys = sending
@@ -140,14 +158,20 @@ impl<'a> StreamCheck<'a> {
         sent.chain(of_others).collect()
     }
 
-    /// The publishes of applications to this stream. The stream changes the payloads of counters, so they can't be followed.
-    fn attempts(&self) -> Vec<Attempt<'a>> {
-        let subjects = self
+    fn listens_on(&self, subject: &str) -> bool {
+        let filters = self
             .stream
             .config()
             .and_then(|config| config.get("subjects")?.as_array());
-        let filters = Vec::from_iter(subjects.into_iter().flatten().filter_map(Value::as_str));
-        let is_covered = |subject| filters.iter().any(|filter| matches(filter, subject));
+        filters
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .any(|filter| matches(filter, subject))
+    }
+
+    /// The publishes of applications to this stream. The stream changes the payloads of counters, so they can't be followed.
+    fn attempts(&self) -> Vec<Attempt<'a>> {
         let attempts = self.index.service.attempts.iter().filter(|attempt| {
             let publish = attempt.publish;
             let is_own = match &publish.outcome {
@@ -160,7 +184,7 @@ impl<'a> StreamCheck<'a> {
                     false
                 }
                 PublishOutcome::Rejected { .. } | PublishOutcome::Unknown { .. } => {
-                    is_covered(&publish.subject)
+                    self.listens_on(&publish.subject)
                 }
             };
             is_own && !publish.is_counter

@@ -13,6 +13,18 @@ use lifeboat_archive::model::Digest;
 /// No client gives up sooner. Equal publishes that are closer together are different messages.
 const MIN_TIMEOUT_US: u64 = 100_000;
 
+/// A client can have given up before a later acknowledgement.
+const LATE_US: u64 = 500_000;
+
+/// What can make a client send a message again that a stream has acknowledged.
+#[derive(Debug)]
+pub(crate) struct Setbacks {
+    /// The times from each delivery to an application until its repeat.
+    pub(super) redeliveries: Vec<Range<u64>>,
+    /// The number of faults that have ended connections.
+    pub(super) outages: usize,
+}
+
 /// All attempts to send one message, oldest first.
 #[derive(Debug)]
 pub(crate) struct Sending<'a> {
@@ -31,6 +43,8 @@ pub(crate) enum SendingKind {
     RepeatedResult,
     /// Other messages have the same content, so the supposed retry can be another message.
     Ambiguous,
+    /// An earlier message has the same content, and its acknowledgement had arrived.
+    Twin,
     /// The stream discarded the message, because another message had its ID.
     ReusedId,
 }
@@ -38,6 +52,11 @@ pub(crate) enum SendingKind {
 impl<'a> Attempt<'a> {
     pub(crate) fn id(&self) -> Option<&'a str> {
         self.publish.id.as_deref().filter(|id| !id.is_empty())
+    }
+
+    fn may_have_failed(&self) -> bool {
+        let is_acknowledged = matches!(self.publish.outcome, PublishOutcome::Acknowledged(_));
+        !is_acknowledged || self.ended_us.saturating_sub(self.publish.sent_at_us) >= LATE_US
     }
 
     /// Whether the client can have seen this attempt fail before it sent another one.
@@ -78,14 +97,11 @@ impl<'a> Sending<'a> {
     }
 }
 
-/// Groups the attempts of one stream. Each of the `redeliveries` lasts from a delivery to an application until its repeat.
-pub(super) fn group<'a>(
-    mut attempts: Vec<Attempt<'a>>,
-    redeliveries: &[Range<u64>],
-) -> Vec<Sending<'a>> {
+/// Groups the attempts of one stream.
+pub(super) fn group<'a>(mut attempts: Vec<Attempt<'a>>, setbacks: &Setbacks) -> Vec<Sending<'a>> {
     attempts.sort_by_key(|attempt| attempt.publish.sent_at_us);
     let mut by_content: BTreeMap<(&str, Digest), Vec<Sending<'a>>> = BTreeMap::new();
-    for sending in group_by_id(attempts, redeliveries.len()) {
+    for sending in group_by_id(attempts, setbacks) {
         let publish = sending.first.publish;
         by_content
             .entry((&publish.subject, publish.payload))
@@ -94,28 +110,33 @@ pub(super) fn group<'a>(
     }
     let joined = by_content
         .into_values()
-        .flat_map(|equal| join_equal(equal, redeliveries));
+        .flat_map(|equal| join_equal(equal, &setbacks.redeliveries));
     let mut sendings = Vec::from_iter(joined);
     sendings.sort_by_key(|sending| sending.first.publish.sent_at_us);
     sendings
 }
 
-fn group_by_id(attempts: Vec<Attempt<'_>>, redeliveries: usize) -> Vec<Sending<'_>> {
-    let mut sendings: Vec<Sending<'_>> = Vec::new();
+/// A correct client can send an ID again with a new timestamp: an outbox once after each failure, and a worker once for each
+/// redelivery. Further payloads with that ID are other messages.
+fn group_by_id<'a>(attempts: Vec<Attempt<'a>>, setbacks: &Setbacks) -> Vec<Sending<'a>> {
+    let mut sendings: Vec<Sending<'a>> = Vec::new();
     let mut positions = BTreeMap::new();
     let mut collisions = Vec::new();
+    let mut failures = setbacks.outages;
     for attempt in attempts {
         let position = attempt
             .id()
             .map(|id| *positions.entry(id).or_insert(sendings.len()));
         match position.and_then(|position| sendings.get_mut(position)) {
             None => sendings.push(Sending::new(attempt, SendingKind::Identified)),
-            Some(earlier) if collides(earlier, &attempt) => collisions.push(attempt),
+            Some(earlier) if earlier.retries.len() >= failures && collides(earlier, &attempt) => {
+                collisions.push(attempt)
+            }
             Some(earlier) => earlier.retries.push(attempt),
         }
+        failures += usize::from(attempt.may_have_failed());
     }
-    // After a redelivery, a correct worker can publish a result with the same ID and a new timestamp.
-    if collisions.len() > redeliveries {
+    if collisions.len() > setbacks.redeliveries.len() {
         sendings.extend(
             collisions
                 .into_iter()
@@ -151,11 +172,12 @@ fn join_equal<'a>(equal: Vec<Sending<'a>>, redeliveries: &[Range<u64>]) -> Vec<S
         earlier.append(later, SendingKind::RepeatedResult);
         joined.pop();
     }
-    if joined.len() > 1 {
-        for sending in &mut joined {
-            if sending.kind == SendingKind::RepeatedContent {
-                sending.kind = SendingKind::Ambiguous;
-            }
+    let has_twins = joined.len() > 1;
+    for (position, sending) in joined.iter_mut().enumerate() {
+        if has_twins && sending.kind == SendingKind::RepeatedContent {
+            sending.kind = SendingKind::Ambiguous;
+        } else if position > 0 && sending.kind == SendingKind::Identified {
+            sending.kind = SendingKind::Twin;
         }
     }
     joined

@@ -185,7 +185,10 @@ impl<'a> Worker<'a> {
         if let Some((event, _)) =
             consumers().find_map(|consumer| consumer.acks.get(&entry.key)?.first())
         {
-            return Some(Work::Acknowledged(*event));
+            return Some(match self.ignores_repeat(entry) {
+                true => Work::Unacknowledged,
+                false => Work::Acknowledged(*event),
+            });
         }
         let delivery = consumers()
             .rev()
@@ -213,11 +216,23 @@ impl<'a> Worker<'a> {
         })
     }
 
+    /// Whether the acknowledgement of an entry was lost, and the worker has stalled without acknowledging the repeat.
+    fn ignores_repeat(&self, entry: &Entry<'a>) -> bool {
+        let consumer = self.consumer();
+        let last_ack = consumer.acks.get(&entry.key).and_then(|acks| acks.last());
+        let last_delivery = consumer.received.get(&entry.key);
+        self.check.index.service.stall.is_some()
+            && consumer.floor < Some(entry.sequence)
+            && last_ack
+                .zip(last_delivery)
+                .is_some_and(|((acked, _), delivery)| *acked < delivery.event)
+    }
+
     /// Whether a client has asked to leave an entry out. A lost entry has a finding of its own.
-    fn is_withdrawn(&self, entry: &Entry<'a>) -> bool {
+    pub(crate) fn is_withdrawn(&self, entry: &Entry<'a>) -> bool {
         matches!(
             entry.fate,
-            Some(Fate::Lost(_) | Fate::Removed(Reason::Deleted | Reason::Replaced))
+            Some(Fate::Lost(_) | Fate::Removed(Reason::Deleted))
         ) || self
             .consumers
             .iter()

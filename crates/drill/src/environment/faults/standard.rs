@@ -98,7 +98,7 @@ impl DrillContext<'_> {
 
     fn record_miss(&self, fault: &str, miss: &str) {
         let reason = format!(
-            "{fault} met no traffic: {miss}. Send more messages during the fault, or leave it out"
+            "{fault} met no traffic: {miss}. Send such messages during the fault, or choose a fault that fits your service"
         );
         self.note(reason.clone());
         self.record_service(ServiceFact::FaultMissed { reason });

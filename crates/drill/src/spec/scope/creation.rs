@@ -72,12 +72,13 @@ impl Scope {
 
     /// Records that a stream does not exist before this step.
     pub(crate) fn create_stream(&mut self, name: &At<String>) -> Result<()> {
-        if self.used_streams.borrow().contains(&**name) {
+        let is_used = self.used_streams.borrow().contains(&**name);
+        self.declared_stream(name)?;
+        if is_used {
             return Err(name.error(format!(
                 "an earlier step uses `{name}`: move this step before it, or add `again = true` if the stream is gone"
             )));
         }
-        self.stream(name)?;
         if let Some(spec) = self.stream_mut(name) {
             spec.details.is_later = true;
         }
