@@ -179,6 +179,16 @@ pub struct AppConsumer {
     pub name: String,
 }
 
+impl AppConsumer {
+    #[doc(hidden)]
+    pub fn new(stream: &str, name: &str) -> Self {
+        Self {
+            stream: stream.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+}
+
 /// A delivery to an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppDelivery {

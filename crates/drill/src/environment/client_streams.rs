@@ -120,7 +120,7 @@ impl DrillContext<'_> {
         let rules = ConsumerRules::with_config(config, true);
         self.record_as_client(
             stream,
-            &AppEvent::ConsumerFound(consumer_of(stream, name), rules),
+            &AppEvent::ConsumerFound(AppConsumer::new(stream, name), rules),
         );
         Ok(())
     }
@@ -129,7 +129,7 @@ impl DrillContext<'_> {
         let connection = self.connection().await?;
         self.record_as_client(
             stream,
-            &AppEvent::ConsumerDeleted(consumer_of(stream, name)),
+            &AppEvent::ConsumerDeleted(AppConsumer::new(stream, name)),
         );
         connection
             .consumer(stream, name)
@@ -144,12 +144,5 @@ impl DrillContext<'_> {
                 app.record(event.clone());
             }
         }
-    }
-}
-
-fn consumer_of(stream: &str, name: &str) -> AppConsumer {
-    AppConsumer {
-        stream: stream.to_owned(),
-        name: name.to_owned(),
     }
 }

@@ -71,10 +71,7 @@ impl DrillContext<'_> {
         for stream in &self.setup.streams {
             let names = stream.external_consumers.iter();
             let existing = names.filter(|name| self.intent.lock().has_consumer(&stream.name, name));
-            workers.extend(existing.map(|name| AppConsumer {
-                stream: stream.name.clone(),
-                name: name.clone(),
-            }));
+            workers.extend(existing.map(|name| AppConsumer::new(&stream.name, name)));
         }
         workers.retain(|consumer| !is_bucket(&consumer.stream));
         observers.retain(|consumer| !is_bucket(&consumer.stream));

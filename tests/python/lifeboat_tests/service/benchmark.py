@@ -56,7 +56,7 @@ async def run(rounds: int) -> None:
         )
         print(f"{fault:28} service {service:.2f} s, Lifeboat {rest:.2f} s", flush=True)
     seconds = {fault: (await measure(fault, nodes=3)).whole_test for fault in FAULTS}
-    parts = ", ".join(f"{fault} {own:.1f}" for fault, own in seconds.items())
+    parts = ", ".join(f"{fault} {duration:.1f}" for fault, duration in seconds.items())
     print(f"all faults on three nodes: {sum(seconds.values()):.0f} s ({parts})")
 
 

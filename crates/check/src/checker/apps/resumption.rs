@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
-
 use super::activity::Activity;
 use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
@@ -182,9 +180,10 @@ impl<'a> AppCheck<'a> {
 
     /// Its publishes to streams. Requests to other clients look the same if they get no response.
     pub(crate) fn publishes(&self) -> impl Iterator<Item = &'a AppPublish> {
-        let configs = self.index.streams.values().filter_map(|one| one.config());
-        let filters = configs.filter_map(|config| config.get("subjects")?.as_array());
-        let filters: Vec<_> = filters.flatten().filter_map(Value::as_str).collect();
+        let streams = self.index.streams.values();
+        let filters: Vec<_> = streams
+            .flat_map(|stream| stream.subject_filters())
+            .collect();
         self.events.iter().filter_map(move |(_, event)| {
             let AppEvent::Published(publish) = event else {
                 return None;

@@ -13,10 +13,10 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
         .is_none_or(|items| items.concerns(service.journeys()));
     for stream in &service.streams {
         // The streams that only workers publish to have no caller who learns of a failure.
-        let own = accepted
+        let accepted_here = accepted
             .clone()
             .filter(|items| !is_understood || items.concerns(&stream.journeys));
-        check_stream(stream, own, problems);
+        check_stream(stream, accepted_here, problems);
     }
     let due = Vec::from_iter(
         service

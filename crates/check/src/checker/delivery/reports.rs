@@ -16,19 +16,19 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
                 .iter()
                 .filter(|worker| consumer.is_none_or(|name| name == worker.consumer().name));
             for worker in named {
-                let own = Vec::from_iter(
+                let assigned = Vec::from_iter(
                     stream
                         .journeys
                         .iter()
                         .filter(|journey| worker.work(journey).is_some()),
                 );
-                if items.concerns(own.iter().copied()) {
+                if items.concerns(assigned.iter().copied()) {
                     Comparison {
                         stream,
                         worker,
                         report,
                     }
-                    .check(&own, problems);
+                    .check(&assigned, problems);
                     compared.extend(&stream.journeys);
                 }
             }

@@ -132,6 +132,17 @@ impl<'a> StreamIndex<'a> {
         (intended.or(self.app_config)).or_else(|| Some(self.requests.last()?.1))
     }
 
+    /// The subjects that it listens on in the end.
+    pub(crate) fn subject_filters(&self) -> impl Iterator<Item = &'a str> {
+        let filters = self
+            .config()
+            .and_then(|config| config.get("subjects")?.as_array());
+        filters
+            .into_iter()
+            .flatten()
+            .filter_map(|filter| filter.as_str())
+    }
+
     /// Whether it has or had a subject transform, or its configuration is unknown.
     pub(crate) fn can_rename(&self) -> bool {
         let mut configs = (self.requests.iter().map(|(_, config)| *config)).chain(self.config());

@@ -20,7 +20,7 @@ impl<'a> StreamCheck<'a> {
         let is_done = |consumer: &Consumer<'a>| {
             let initial = self.stream.settings.initial_positions.get(consumer.name);
             consumer.is_done_with(message.key)
-                || sequence.is_some_and(|own| consumer.is_reset_past(own))
+                || sequence.is_some_and(|sequence| consumer.is_reset_past(sequence))
                 || consumer.dropped.binary_search(&message.acked_event).is_ok()
                 || (is_initial && initial.is_some_and(|own| !own.must_deliver(message.sequence)))
                 || (consumer.is_unrecorded() && self.has_passed(consumer.name, sequence))

@@ -5,8 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use serde_json::Value;
-
 use super::reason::Fate;
 use super::sendings::{Sending, SendingKind, Setbacks, group};
 use super::stream::{Model, StreamCheck};
@@ -159,14 +157,8 @@ impl<'a> StreamCheck<'a> {
     }
 
     fn listens_on(&self, subject: &str) -> bool {
-        let filters = self
-            .stream
-            .config()
-            .and_then(|config| config.get("subjects")?.as_array());
-        filters
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
+        self.stream
+            .subject_filters()
             .any(|filter| matches(filter, subject))
     }
 
