@@ -26,7 +26,9 @@ fn read(bytes: &[u8], piece: usize) -> Vec<String> {
         }
     }
     session.close(sink);
+    let open = requests.open_publishes().count();
     requests.give_up_until(u64::MAX, sink);
+    events.push(format!("{open} publishes were open"));
     // Requests of one moment are given up in any order.
     events.sort();
     events

@@ -26,6 +26,7 @@ pub mod steps;
 #[doc(hidden)]
 pub mod environment;
 
+mod interception;
 mod probe;
 #[doc(hidden)]
 pub mod spec;

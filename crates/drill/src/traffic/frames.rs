@@ -9,7 +9,7 @@ const KEPT_BUFFER: usize = 1 << 20;
 
 /// An operation of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Frame<'a> {
+pub(crate) enum Frame<'a> {
     /// `PUB`, `HPUB`, `MSG` or `HMSG`.
     Message(Message<'a>),
     /// `INFO`, with its JSON.
@@ -22,17 +22,17 @@ pub(super) enum Frame<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Message<'a> {
-    pub(super) subject: &'a [u8],
+pub(crate) struct Message<'a> {
+    pub(crate) subject: &'a [u8],
     /// Empty for a message of the client.
-    pub(super) subscription: &'a [u8],
-    pub(super) reply: Option<&'a [u8]>,
-    pub(super) headers: &'a [u8],
-    pub(super) payload: &'a [u8],
+    pub(crate) subscription: &'a [u8],
+    pub(crate) reply: Option<&'a [u8]>,
+    pub(crate) headers: &'a [u8],
+    pub(crate) payload: &'a [u8],
 }
 
 /// Why the bytes can't be read. It never quotes them, because they can contain secrets.
-pub(super) type FrameError = &'static str;
+pub(crate) type FrameError = &'static str;
 
 enum Parsed<'a> {
     /// A frame and its length.
@@ -45,7 +45,7 @@ enum Parsed<'a> {
 
 /// Reads operations from bytes that arrive in arbitrary pieces. It keeps at most one incomplete operation.
 #[derive(Debug, Default)]
-pub(super) struct FrameReader {
+pub(crate) struct FrameReader {
     partial: Vec<u8>,
     /// The length of the incomplete operation, once its line has ended.
     length: Option<usize>,
@@ -53,7 +53,7 @@ pub(super) struct FrameReader {
 
 impl FrameReader {
     /// Passes each operation that `bytes` completes to `visit`, with its length. After an error, the reader is unusable.
-    pub(super) fn read(
+    pub(crate) fn read(
         &mut self,
         mut bytes: &[u8],
         mut visit: impl FnMut(Frame<'_>, usize) -> Result<(), FrameError>,
@@ -191,13 +191,13 @@ pub(super) fn number<T: std::str::FromStr>(digits: &[u8]) -> Option<T> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-pub(super) fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 impl<'a> Message<'a> {
     /// The value of a header. Servers compare names exactly.
-    pub(super) fn header(&self, name: &str) -> Option<&'a [u8]> {
+    pub(crate) fn header(&self, name: &str) -> Option<&'a [u8]> {
         let mut lines = self.headers.split(|byte| *byte == b'\n');
         let value = lines.find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b":"));
         value.map(<[u8]>::trim_ascii)
@@ -206,11 +206,11 @@ impl<'a> Message<'a> {
     pub(super) fn has_header_in_any_case(&self, name: &str) -> bool {
         let lines = self.headers.split(|byte| *byte == b'\n');
         let mut names = lines.filter_map(|line| line.split(|byte| *byte == b':').next());
-        names.any(|own| own.eq_ignore_ascii_case(name.as_bytes()))
+        names.any(|header| header.eq_ignore_ascii_case(name.as_bytes()))
     }
 
     /// Whether the server reports that no client or stream received a request.
-    pub(super) fn has_no_responders(&self) -> bool {
+    pub(crate) fn has_no_responders(&self) -> bool {
         self.headers.starts_with(b"NATS/1.0 503")
     }
 }

@@ -11,21 +11,21 @@ use crate::history::{
 use lifeboat_archive::model::Digest;
 
 /// The subject to which a delivery is acknowledged.
-pub(super) struct AckSubject {
-    pub(super) consumer: AppConsumer,
-    pub(super) attempt: u64,
-    pub(super) sequence: u64,
+pub(crate) struct AckSubject {
+    pub(crate) consumer: AppConsumer,
+    pub(crate) attempt: u64,
+    pub(crate) sequence: u64,
     /// The consumer sequence.
-    pub(super) number: Option<u64>,
-    pub(super) time_ns: Option<i64>,
+    pub(crate) number: Option<u64>,
+    pub(crate) time_ns: Option<i64>,
 }
 
-pub(super) const ACK_PREFIX: &[u8] = b"$JS.ACK.";
+pub(crate) const ACK_PREFIX: &[u8] = b"$JS.ACK.";
 
 impl AckSubject {
     /// Parses what follows [`ACK_PREFIX`]: `stream.consumer.attempt.sequence.number.time.pending`. The long form has a
     /// domain and an account before them.
-    pub(super) fn parse(subject: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(subject: &[u8]) -> Option<Self> {
         let tokens = || subject.split(|byte| *byte == b'.');
         let skipped = match tokens().count() {
             7 => 0,
@@ -46,7 +46,7 @@ impl AckSubject {
     }
 
     /// For a message that a client sends to this subject.
-    pub(super) fn into_ack(self, message: &Message<'_>) -> AppAck {
+    pub(crate) fn into_ack(self, message: &Message<'_>) -> AppAck {
         let starts_with = |kind: &[u8; 4]| message.payload.starts_with(kind);
         AppAck {
             consumer: self.consumer,
@@ -56,7 +56,7 @@ impl AckSubject {
     }
 
     /// For a message that has this subject for its reply.
-    pub(super) fn into_delivery(self, message: &Message<'_>) -> AppDelivery {
+    pub(crate) fn into_delivery(self, message: &Message<'_>) -> AppDelivery {
         let omitted = message.header("Nats-Msg-Size").and_then(number::<u64>);
         let is_omitted = message.payload.is_empty() && omitted.is_some();
         AppDelivery {
@@ -125,10 +125,6 @@ impl Purpose {
                 with_stream,
             }
         };
-        let consumer = |stream: &str, name: &str| AppConsumer {
-            stream: stream.to_owned(),
-            name: name.to_owned(),
-        };
         match operation {
             // Buckets of another domain.
             ["$KV" | "$O", ..] => Self::Publish,
@@ -137,9 +133,11 @@ impl Purpose {
             },
             ["STREAM", "CREATE" | "UPDATE", _] => Self::ConfigureStream,
             ["STREAM", "DELETE", stream] => removal(stream, RemovalRequest::default(), 0, u64::MAX),
-            ["CONSUMER", "DELETE", stream, name] => Self::DeleteConsumer(consumer(stream, name)),
+            ["CONSUMER", "DELETE", stream, name] => {
+                Self::DeleteConsumer(AppConsumer::new(stream, name))
+            }
             ["CONSUMER", "RESET", stream, name] => Self::ResetConsumer(AppReset {
-                consumer: consumer(stream, name),
+                consumer: AppConsumer::new(stream, name),
                 sequence: body().seq.unwrap_or_default(),
                 sent_at_us: now_us,
             }),
@@ -159,15 +157,15 @@ impl Purpose {
 
 /// The response of a stream or of the API.
 #[derive(Deserialize)]
-pub(super) struct Response {
+pub(crate) struct Response {
     error: Option<ApiError>,
     stream: Option<String>,
     seq: Option<u64>,
     domain: Option<String>,
     #[serde(default)]
-    pub(super) duplicate: bool,
+    pub(crate) duplicate: bool,
     #[serde(default)]
-    pub(super) success: bool,
+    pub(crate) success: bool,
 }
 
 #[derive(Deserialize)]
@@ -178,16 +176,16 @@ struct ApiError {
 }
 
 impl Response {
-    pub(super) fn parse(payload: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(payload: &[u8]) -> Option<Self> {
         serde_json::from_slice(payload).ok()
     }
 
-    pub(super) fn is_error(&self) -> bool {
+    pub(crate) fn is_error(&self) -> bool {
         self.error.is_some()
     }
 
     /// Returns nothing unless a stream has responded.
-    pub(super) fn into_outcome(self) -> Option<PublishOutcome> {
+    pub(crate) fn into_outcome(self) -> Option<PublishOutcome> {
         if let Some(error) = self.error {
             let reason = format!("{} ({})", error.description, error.err_code);
             return Some(PublishOutcome::Rejected { reason });

@@ -9,8 +9,8 @@ use tokio::sync::watch;
 use super::trap::{Aim, Effect, Trap};
 use crate::environment::locked::Locked;
 use crate::history::{AccountFact, AppEvent, Event, ServiceFact};
+use crate::interception::{Candidate, Interceptor, Judge, Targets, Treatment};
 use crate::spec::{MessageKind, StreamSpec};
-use crate::traffic::{Candidate, Interceptor, Judge, Targets, Treatment};
 
 #[derive(Default)]
 pub(crate) struct ClientFaults(Locked<State>);

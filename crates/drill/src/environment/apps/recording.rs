@@ -11,8 +11,9 @@ use super::client_faults::ClientFaults;
 use super::login::{explain, is_refusal};
 use crate::checker::Activity;
 use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome};
+use crate::interception::Interceptor;
 use crate::spec::{AppSpec, StreamSpec};
-use crate::traffic::{Interceptor, Requests, Session};
+use crate::traffic::{Requests, Session};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
 const MAX_EVENTS: u64 = 3_000_000;

@@ -2,7 +2,7 @@
 
 use lifeboat_harness::{Cue, Passage};
 
-use super::frames::{Frame, FrameReader, Message};
+use crate::traffic::frames::{Frame, FrameReader, Message};
 
 /// What happens to a message.
 pub(crate) enum Treatment {

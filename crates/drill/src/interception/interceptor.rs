@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use lifeboat_harness::{Direction, Passage};
 
-use super::frames::{Message, text};
 use super::gate::{Gate, Treatment};
-use super::jetstream::{ACK_PREFIX, AckSubject, Response};
 use super::targets::Targets;
 use crate::history::{AppConsumer, AppDelivery, PublishOutcome};
 use crate::spec::MessageKind;
+use crate::traffic::frames::{Message, text};
+use crate::traffic::jetstream::{ACK_PREFIX, AckSubject, Response};
 
 /// The most acknowledgements that wait for a confirmation. Beyond that, all are forgotten.
 const MAX_UNCONFIRMED: usize = 4096;

@@ -24,12 +24,11 @@ impl Targets {
             targets
                 .streams
                 .insert(stream.name.clone(), stream.config.clone());
-            targets
-                .workers
-                .extend(stream.all_consumers().map(|name| AppConsumer {
-                    stream: stream.name.clone(),
-                    name: name.clone(),
-                }));
+            targets.workers.extend(
+                stream
+                    .all_consumers()
+                    .map(|name| AppConsumer::new(&stream.name, name)),
+            );
         }
         targets
     }
