@@ -26,6 +26,9 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
     let complete = report.streams.iter().filter(is_complete).count();
     let streams = count(report.streams.len() as u64, "stream");
     lines.push(match report.skipped.len() as u64 {
+        0 if complete < report.streams.len() => {
+            format!("incomplete: only {complete} of {streams} without a loss")
+        }
         0 => format!("complete: {complete} of {streams}"),
         paths => format!(
             "unknown whether it is complete: {} not read",

@@ -8,6 +8,7 @@ use super::account::{AccountFiles, AccountRecord, StreamRecord};
 use super::account_part::{AccountPart, PART_FILE};
 use super::backup_files::BackupFiles;
 use super::error::{OfflineError, Result};
+use super::unsealed::UNSAVED_STREAM;
 use crate::model::NameFilter;
 use crate::{ACCOUNT_FILE, DefectKind, Defects, is_valid_name};
 
@@ -40,7 +41,19 @@ impl AccountStreams {
         }
         let mut found: BTreeMap<String, Vec<BackupFiles>> = BTreeMap::new();
         let mut present = BTreeSet::new();
-        for directory in &account.streams {
+        let unsaved = account.unsaved_streams();
+        for name in unsaved.iter().filter(|name| names.matches(name)) {
+            streams.add_defect(
+                DefectKind::FewerStreams,
+                "the account",
+                format!("stream {name} is missing, because {UNSAVED_STREAM}"),
+            );
+        }
+        for directory in account
+            .streams
+            .iter()
+            .filter(|name| !unsaved.contains(name))
+        {
             match BackupFiles::open(&account.path.join(directory)) {
                 Ok(backup) => {
                     let name = stream_name(&backup).unwrap_or(directory).to_owned();

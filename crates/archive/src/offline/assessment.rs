@@ -10,6 +10,7 @@ use super::digest::{sha256, sha256_of_file_while};
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::staging::is_transient;
+use super::unsealed::Shortfall;
 use crate::{
     ArchiveError, ArchiveFormat, Consumer, Defect, DefectKind, Defects, Level, METADATA_FILE,
     ReadCallback, Scan, Severity, StreamState,
@@ -247,22 +248,28 @@ fn compare_state(
     // newer ones do, because the stream had them.
     let archived = scan.live.rank(state.last_seq) + scan.evicted.rank(state.last_seq);
     if archived.saturating_add(backup.removed_meanwhile()) < state.messages {
-        let detail = format!(
-            "the stream had {} messages when the backup began, but the archive contains only {archived} of \
-             them: the others were removed during the backup, or the server lost them",
-            state.messages
-        );
-        defects.push(DefectKind::FewerMessages.at("the archive", detail));
+        let unsealed = backup.config().filter(|_| backup.manifest.is_none());
+        let reason = match unsealed.map(|config| Shortfall::of(config, state, scan)) {
+            Some(Shortfall::Removed) => None,
+            Some(Shortfall::Overwritten) => Some(
+                "keys or subjects that were updated during the backup can be missing; `lifeboat backup` saves those too",
+            ),
+            Some(Shortfall::Unexplained) | None => {
+                Some("the others were removed during the backup, or the server lost them")
+            }
+        };
+        defects.extend(reason.map(|reason| {
+            let detail = format!(
+                "the stream had {} messages when the backup began, but the archive contains only {archived} of them: {reason}",
+                state.messages
+            );
+            DefectKind::FewerMessages.at("the archive", detail)
+        }));
     }
-    let (had, has) = (state.consumer_count, scan.consumers.len() as u64);
-    // A manifest lists the missing consumers.
-    if has < had && backup.manifest.is_none() {
-        let detail = format!(
-            "the stream had {had} consumers, and the archive contains {has}: servers do not save those with memory \
-             storage"
-        );
-        defects.push(DefectKind::UnsavedConsumers.at("the archive", detail));
-    }
+    let unsaved = backup
+        .describe_unsaved_consumers(scan)
+        .filter(|_| scan.defects.first_damage().is_none());
+    defects.extend(unsaved.map(|detail| DefectKind::UnsavedConsumers.at("the archive", detail)));
 }
 
 /// Compares the content of the archive with the number of messages in its own index or state.

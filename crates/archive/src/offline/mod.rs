@@ -34,6 +34,7 @@ mod store_in_use;
 mod syncing_file;
 mod system;
 mod system_files;
+mod unsealed;
 mod verify;
 mod verify_account;
 

@@ -248,9 +248,12 @@ fn add_unsaved(path: &Path, start: usize, found: &mut Vec<Source>) {
     }
     let has_backups =
         (found[start..].iter()).any(|one| !one.is_store && one.path.parent() == Some(path));
-    let record = has_backups
-        .then(|| AccountFiles::open(path).ok()?.record)
-        .flatten();
+    let account = has_backups.then(|| AccountFiles::open(path).ok()).flatten();
+    let unsaved = account
+        .as_ref()
+        .map(AccountFiles::unsaved_streams)
+        .unwrap_or_default();
+    let record = account.and_then(|account| account.record);
     let outcomes = record.into_iter().flat_map(|record| record.streams);
     let recorded = outcomes.filter(|(_, one)| {
         matches!(
@@ -261,7 +264,7 @@ fn add_unsaved(path: &Path, start: usize, found: &mut Vec<Source>) {
     let planned = files::read_json::<Start>(&path.join(START_FILE))
         .into_iter()
         .flat_map(|(start, _)| start.streams);
-    for stream in recorded.map(|(name, _)| name).chain(planned) {
+    for stream in recorded.map(|(name, _)| name).chain(planned).chain(unsaved) {
         if is_valid_name(&stream) && found[start..].iter().all(|one| one.stream != stream) {
             found.push(Source {
                 path: path.join(&stream),
