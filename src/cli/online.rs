@@ -27,7 +27,11 @@ pub(crate) enum Backup {
     ///
     /// If streams or durable consumers could not be saved, they are listed and the exit code is 12. --resume
     /// continues an interrupted or incomplete backup.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = format!("Examples:
+  lifeboat backup account /backups/monday --context prod
+  lifeboat backup account --repo /backups/repo --context prod
+
+{EXIT_CODES}"))]
     Account(Box<BackupAccount>),
     /// Back up all accounts of a cluster and their JWTs, to a directory or a repository
     ///
@@ -132,7 +136,11 @@ pub(crate) enum Restore {
     /// All streams are planned before the first one is restored. If some can't be restored, they are listed with
     /// the reason, the others are restored, and the exit code is 12. Repeat the command with --if-exists skip to
     /// continue.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = format!("Examples:
+  lifeboat restore account /backups/monday --context prod --dry-run
+  lifeboat restore account /backups/monday --context prod --replace-empty
+
+{EXIT_CODES}"))]
     Account(Box<RestoreAccount>),
     /// Restore all accounts of a system backup: missing JWTs, then upstreams before their copies
     ///
@@ -184,6 +192,14 @@ pub(crate) struct RestoreAccount {
     /// Restore nothing if any stream can't be restored
     #[arg(long)]
     pub all_or_nothing: bool,
+    /// Restore the streams that are missing or have returned empty, and keep the others
+    #[arg(long, conflicts_with = "if_exists")]
+    pub replace_empty: bool,
+    /// Also replace the mirrors and sources of those streams, even if they have newer messages
+    ///
+    /// Such a copy would skip new messages of its restored upstream. It is saved first. A stream with subjects of its own is kept.
+    #[arg(long, requires = "replace_empty")]
+    pub with_copies: bool,
     #[command(flatten)]
     pub restore: RestoreArgs,
     #[command(flatten)]

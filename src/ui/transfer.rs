@@ -280,7 +280,13 @@ impl AccountProgress for AccountBars {
             let messages = count(restored.messages, "message");
             format!("{messages} in {:.1?}", restored.elapsed)
         };
-        self.finish_stream("restored", fields, &restored.stream, Ok(&text));
+        let is_unrestored = restored.skipped && !restored.missing.is_empty();
+        let outcome = if is_unrestored {
+            Err(&*text)
+        } else {
+            Ok(&*text)
+        };
+        self.finish_stream("restored", fields, &restored.stream, outcome);
     }
 
     fn failed(&self, name: &str, error: &BackupError) {

@@ -18,8 +18,8 @@ use crate::report::{
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_engine::backup::{
-    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, plan_account,
-    restore_account,
+    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists,
+    SurvivingCopies, plan_account, plan_lost_streams, restore_account,
 };
 
 pub(crate) async fn run(options: RestoreAccount) -> Outcome {
@@ -39,8 +39,19 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     };
     account.stream.keep_old = source.keep_old(&options.restore);
     source.announce(options.restore.dry_run && !options.output.json)?;
+    let planning = if options.replace_empty {
+        account.stream.if_exists = IfExists::Replace;
+        let copies = if options.with_copies {
+            SurvivingCopies::Replace
+        } else {
+            SurvivingCopies::Keep
+        };
+        plan_lost_streams(&connection, &source.path, &account, copies)
+    } else {
+        plan_account(&connection, &source.path, &account).boxed()
+    };
     let plan = tokio::select! {
-        plan = plan_account(&connection, &source.path, &account) => plan.inspect_err(|error| report_denial(&connection, error))?,
+        plan = planning => plan.inspect_err(|error| report_denial(&connection, error))?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
     report_permissions(plan.missing_permissions.as_ref());
@@ -48,7 +59,17 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
     }
     let checked = plan.check(account.all_or_nothing);
-    checked.map_err(|error| Failure::new(exit_of_refusal(&plan), error))?;
+    if let Err(error) = checked {
+        if plan.not_restorable.len() > 1 {
+            for (name, reason) in &plan.not_restorable {
+                ui::status(&format!("not restored: {name}: {reason}"));
+            }
+        }
+        return Err(Failure::new(
+            exit_of_refusal(&plan),
+            short_refusal(&plan, error, &options.output),
+        ));
+    }
     for note in &plan.notes {
         ui::status(&format!("warning: {note}"));
     }
@@ -96,6 +117,19 @@ pub(super) fn exit_of_not_restorable(streams: &BTreeMap<String, BackupError>) ->
     }))
 }
 
+/// The reasons of several streams are printed one by one, and would make the error unreadable.
+fn short_refusal(plan: &AccountPlan, error: BackupError, output: &Output) -> BackupError {
+    if plan.not_restorable.len() < 2 || output.json {
+        return error;
+    }
+    let mut reasons = plan.exceeded_limits.clone();
+    reasons.push(format!(
+        "{} streams can't be restored, for the reasons above",
+        plan.not_restorable.len()
+    ));
+    BackupError::AccountNotRestorable(reasons.join("; "))
+}
+
 /// A restore that can't start is refused, unless a stream needs a later release.
 fn exit_of_refusal(plan: &AccountPlan) -> Exit {
     worst_exit([Exit::Refused, exit_of_not_restorable(&plan.not_restorable)])
@@ -119,7 +153,7 @@ fn dry_run(
         || account_plan_text(plan),
     )?;
     if let Some(error) = error {
-        ui::status(&format!("error: {error}"));
+        ui::status(&format!("error: {}", short_refusal(plan, error, output)));
         return Ok(exit_of_refusal(plan));
     }
     Ok(exit_of_plan(plan))

@@ -35,6 +35,8 @@ pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists
 pub use overrides::{Overrides, parse_setting};
 #[doc(hidden)]
 pub use plan::backup_span::BackupSpan;
+#[doc(hidden)]
+pub use plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use plan::missing_permissions::MissingPermissions;
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub(crate) use plan::plan_account::plan_account_offline;

@@ -3,7 +3,9 @@
 mod account_limits;
 pub(super) mod backup_span;
 mod deliver_subjects;
+mod existing_content;
 mod free_room;
+pub(super) mod lost_streams;
 mod message_ids;
 mod message_size;
 mod message_ttls;

@@ -250,7 +250,7 @@ pub(crate) async fn plan_account_offline(
 }
 
 /// Creates a plan without streams. Also returns the backups of the streams to plan, by name.
-fn begin_plan(
+pub(super) fn begin_plan(
     directory: &Path,
     selected: &NameFilter,
 ) -> Result<(AccountPlan, BTreeMap<String, BackupFiles>)> {

@@ -141,7 +141,7 @@ pub(super) async fn finish_stream_plan(
     plan.choose_format(backup, version.as_ref(), overrides);
     plan.keep_lasting_messages(backup).await?;
     plan.plan_consumer_limit(&target.totals);
-    plan.check_name(target, options.if_exists).await?;
+    plan.check_name(target, backup, options.if_exists).await?;
     if plan.action == Action::Skip {
         plan.obstacles.clear();
     }
@@ -198,6 +198,7 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
 /// Returns the notes of a backup. The plan counts repeated deliveries itself, because they also depend on the target.
 fn notes_of(backup: &StreamBackup) -> Vec<String> {
     let mut notes = backup.files.notes();
+    notes.extend(backup.files.describe_unsaved_consumers(&backup.scan));
     notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
     if (backup.files.manifest.as_ref()).is_some_and(|manifest| manifest.replaced) {
         notes.push(String::from(

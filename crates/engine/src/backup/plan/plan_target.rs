@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::existing_content::{SavedContent, describe_kept};
 use super::placement::Placement;
 use super::restore_plan::{Action, ExistingStream, RestorePlan, replicas_of};
 use super::stream_backup::StreamBackup;
@@ -50,6 +51,7 @@ impl RestorePlan {
     pub(crate) async fn check_name(
         &mut self,
         target: &TargetAccount,
+        backup: &StreamBackup,
         if_exists: IfExists,
     ) -> Result<()> {
         let listing = &target.streams;
@@ -110,10 +112,17 @@ impl RestorePlan {
         }
         self.action = match if_exists {
             IfExists::Fail => Action::NameInUse,
-            IfExists::Skip => Action::Skip,
+            IfExists::Skip => self.keep(info, backup),
             IfExists::Replace => Action::Replace,
         };
         Ok(())
+    }
+
+    /// Keeps the existing stream, and reports what that lacks of the backup.
+    fn keep(&mut self, info: &StreamInfo, backup: &StreamBackup) -> Action {
+        self.missing
+            .extend(describe_kept(info, SavedContent::of_archive(backup)));
+        Action::Skip
     }
 
     fn continue_restore(&mut self, info: &StreamInfo) {
