@@ -111,6 +111,18 @@ pub(super) fn invalid(path: &Path, field: &str, reason: &str) -> ConfigFilesErro
     }
 }
 
+/// Returns the name of a stream or a consumer, or what is wrong with it.
+pub(super) fn valid_name(name: Option<&str>) -> std::result::Result<String, String> {
+    match name {
+        Some(name) if is_valid_name(name) => Ok(name.to_owned()),
+        Some(name) => Err(format!(
+            "{:?} is not a valid name; use 1 to 255 bytes without spaces, `.`, `*`, `>`, `/` and `\\`",
+            &name[..name.floor_char_boundary(80)]
+        )),
+        None => Err(String::from("missing, or not a valid name")),
+    }
+}
+
 fn text_of<'a>(record: &'a Map<String, Value>, field: &str) -> Option<&'a str> {
     record.get(field).and_then(Value::as_str)
 }
@@ -127,9 +139,7 @@ pub(super) fn from_record(path: &Path, mut record: Map<String, Value>) -> Result
         Some(_) | None => record,
     };
     let name_in = |field: &str| {
-        let name = text_of(&config, field).filter(|name| is_valid_name(name));
-        let name = name.map(str::to_owned);
-        name.ok_or_else(|| invalid(path, field, "missing, or not a valid name"))
+        valid_name(text_of(&config, field)).map_err(|reason| invalid(path, field, &reason))
     };
     let mut consumer_fields = ["durable_name", "ack_policy", "deliver_policy"].into_iter();
     if !consumer_fields.any(|field| config.contains_key(field)) {
@@ -180,12 +190,8 @@ fn read_with_checksum(path: &Path, record: &Map<String, Value>) -> Result<Config
     let inner: Map<String, Value> = serde_json::from_slice(&configuration)
         .map_err(|error| invalid("configuration", &format!("not a JSON object: {error}")))?;
     let name_at = |field: &str| {
-        let name = inner.get(field).and_then(Value::as_str).unwrap_or("");
-        if is_valid_name(name) {
-            return Ok(name.to_owned());
-        }
-        let field = format!("configuration.{field}");
-        Err(invalid(&field, "missing, or not a valid name"))
+        let name = valid_name(inner.get(field).and_then(Value::as_str));
+        name.map_err(|reason| invalid(&format!("configuration.{field}"), &reason))
     };
     match kind {
         "stream" => Ok(ConfigFile::Stream {

@@ -7,9 +7,8 @@ use serde_json::{Map, Value, json};
 
 use super::error::Result;
 use super::fields::convert_whole_numbers;
-use super::file::{ConfigFile, invalid};
+use super::file::{ConfigFile, invalid, valid_name};
 use crate::jetstream::config_fields::{CONSUMER_FIELDS, FieldType, STREAM_FIELDS, intended_field};
-use lifeboat_archive::is_valid_name;
 use lifeboat_archive::model::did_you_mean;
 
 type Config = Map<String, Value>;
@@ -138,8 +137,7 @@ impl Resource<'_> {
 
     fn name_in(&self, field: &str) -> Result<String> {
         let name = self.spec.get(field).and_then(Value::as_str);
-        let name = name.filter(|name| is_valid_name(name)).map(str::to_owned);
-        name.ok_or_else(|| self.error(field, "missing, or not a valid name"))
+        valid_name(name).map_err(|reason| self.error(field, &reason))
     }
 
     /// Converts all fields except the `own` ones.

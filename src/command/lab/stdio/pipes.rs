@@ -27,7 +27,8 @@ impl Input {
         std::thread::Builder::new().spawn(move || {
             let mut input = io::stdin().lock();
             let mut ends_with_finish = false;
-            while let Some(request) = read_request(&mut input) {
+            let mut is_inside_line = false;
+            while let Some(request) = read_request(&mut input, &mut is_inside_line) {
                 ends_with_finish = matches!(request, Ok(Request::Finish { .. }));
                 if sender.blocking_send(request).is_err() {
                     return;
@@ -59,7 +60,15 @@ impl Input {
 }
 
 /// Returns the next line that is not blank, or nothing at the end of the input.
-fn read_request(input: &mut impl BufRead) -> Option<Result<Request, Error>> {
+///
+/// The rest of a line that is too long is skipped only by the next call, because it may never end.
+fn read_request(
+    input: &mut impl BufRead,
+    is_inside_line: &mut bool,
+) -> Option<Result<Request, Error>> {
+    if std::mem::take(is_inside_line) {
+        input.skip_until(b'\n').ok()?;
+    }
     loop {
         let mut line = Vec::new();
         let read = input
@@ -68,7 +77,7 @@ fn read_request(input: &mut impl BufRead) -> Option<Result<Request, Error>> {
             .read_until(b'\n', &mut line);
         let bytes = read.ok().filter(|bytes| *bytes > 0)?;
         if bytes as u64 > MAX_LINE_BYTES && !line.ends_with(b"\n") {
-            input.skip_until(b'\n').ok()?;
+            *is_inside_line = true;
             return Some(Err(Error::invalid(
                 "the request exceeds the limit of 1 MiB",
             )));

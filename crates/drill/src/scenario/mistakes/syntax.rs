@@ -97,6 +97,9 @@ fn describe(error: &Error, line: &str) -> String {
             "this line has the invisible character U+{code:04X}; use plain spaces and line breaks"
         );
     }
+    if error.message().contains("recurs") {
+        return String::from("this value is nested too deeply");
+    }
     let is_header = line.trim_start().starts_with('[');
     let is_repeated = error.message().starts_with("duplicate key");
     String::from(match (is_header, is_repeated) {

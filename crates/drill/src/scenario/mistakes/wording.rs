@@ -26,6 +26,16 @@ const SYNONYMS: [(&str, &str); 15] = [
     ("wait", "run"),
 ];
 
+/// Objectives that have no field, and what to use instead.
+const OTHER_WAYS: [(&str, &str); 2] = [("recovery_point", RECOVERY_POINT), ("rpo", RECOVERY_POINT)];
+const RECOVERY_POINT: &str = "`lost` says what a drill may lose, and `lifeboat restore test --max-age` checks the age of a backup";
+
+fn other_way(key: &str) -> Option<&'static str> {
+    OTHER_WAYS
+        .iter()
+        .find_map(|(name, advice)| (*name == key).then_some(*advice))
+}
+
 /// The tables that the manual writes with a header.
 const HEADERS: [&str; 8] = [
     "[cluster]",
@@ -93,7 +103,7 @@ pub(super) fn meant_field<'a>(
         // `max_consumers` of a stream is no misspelling of `consumers`.
         let is_setting = CONFIG_FIELDS.contains(&key.as_str());
         named(&key).or(most_similar(&key, &names)
-            .filter(|_| !is_setting)
+            .filter(|_| !is_setting && other_way(&key).is_none())
             .and_then(named))
     })
 }
@@ -109,6 +119,8 @@ pub(super) fn unknown_field(
     let names = Vec::from_iter(table.shape.fields().iter().map(|field| field.name.as_str()));
     let advice = if let Some(field) = meant {
         format!("did you mean {}?", Place::of(field).label())
+    } else if let Some(advice) = other_way(key) {
+        advice.to_owned()
     } else if is_setting {
         let value = written(value).unwrap_or_else(|| String::from("…"));
         format!("write this setting as `config = {{ {key} = {value} }}`")
