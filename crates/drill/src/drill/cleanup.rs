@@ -59,9 +59,16 @@ async fn find_leftover(
     let workers = stream
         .consumers
         .iter()
-        .filter_map(|name| context.intent.lock().consumer(&stream.name, name));
-    for worker in Vec::from_iter(workers.filter(|worker| !worker.is_deleted)) {
+        .filter_map(|name| Some((name, context.intent.lock().consumer(&stream.name, name)?)));
+    for (name, worker) in Vec::from_iter(workers.filter(|(_, worker)| !worker.is_deleted)) {
         let rules = ConsumerRules(&worker.requested);
+        // A job whose delivery was lost returns only after the drill has ended.
+        if rules.redelivers_late() {
+            let position = connection.consumer(&stream.name, name).position().await;
+            if position.is_ok_and(|(_, unacknowledged, _)| unacknowledged >= messages) {
+                continue;
+            }
+        }
         let everything = (!rules.is_filtered()).then_some(">");
         for filter in Vec::from_iter(rules.filters().chain(everything)) {
             let job = connection.last_message(&stream.name, filter).await;
