@@ -8,6 +8,7 @@ use crate::cluster::Cluster;
 use crate::config::SYSTEM_ACCOUNT;
 use crate::credentials::Credentials;
 use crate::error::{Error, Result};
+use crate::extra_user::ExtraUser;
 
 impl ClusterBuilder {
     /// Lets the [account](ClusterBuilder::accounts) `importer` mirror and source the streams of `exporter`, with
@@ -44,6 +45,14 @@ impl ClusterBuilder {
     #[must_use]
     pub fn operator(mut self) -> Self {
         self.has_operator = true;
+        self
+    }
+
+    /// Adds users with permissions. Operator mode has none.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn extra_users(mut self, users: Vec<ExtraUser>) -> Self {
+        self.extra_users = users;
         self
     }
 

@@ -15,7 +15,7 @@ use crate::builder::ClusterBuilder;
 use crate::capability::Capability;
 use crate::cluster::Cluster;
 use crate::config::{ClusterSettings, SYSTEM_ACCOUNT};
-use crate::credentials::Credentials;
+use crate::credentials::{Credentials, new_password, random_hex};
 use crate::error::{Error, Result, io_error};
 use crate::node::Node;
 use crate::node_state::NodeState;
@@ -109,6 +109,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         standalone: builder.nodes == 1,
         system: system.clone(),
         accounts,
+        extra_users: builder.extra_users,
         imports,
         stream_accounts: builder.stream_accounts,
         operator: operator.map(Arc::new),
@@ -233,24 +234,7 @@ fn users(accounts: &[String], logins: Option<[Credentials; 2]>) -> (Credentials,
 }
 
 fn new_user(account: &str) -> Credentials {
-    Credentials {
-        account: account.to_owned(),
-        account_id: account.to_owned(),
-        creds: None,
-        user: account.to_lowercase(),
-        password: new_password(),
-    }
-}
-
-/// It begins with a letter, because nats.js takes the first digits after any colon of a URL for the port.
-pub(crate) fn new_password() -> String {
-    format!("p{}{}", random_hex(), random_hex())
-}
-
-/// Returns 64 random bits in hexadecimal.
-fn random_hex() -> String {
-    let bits = getrandom::u64().expect("the system has a source of randomness");
-    format!("{bits:016x}")
+    Credentials::random(account, &account.to_lowercase())
 }
 
 impl Cluster {

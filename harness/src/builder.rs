@@ -11,6 +11,7 @@ use crate::capability::Capability;
 use crate::config::Hub;
 use crate::credentials::Credentials;
 use crate::error::{Error, Result};
+use crate::extra_user::ExtraUser;
 use crate::imports::Imports;
 use crate::runtime::Runtime;
 use crate::runtime::block_disk::DiskSettings;
@@ -31,6 +32,7 @@ pub struct ClusterBuilder {
     pub(crate) node_servers: BTreeMap<usize, ServerBinary>,
     pub(crate) name: Option<String>,
     pub(crate) accounts: Vec<String>,
+    pub(crate) extra_users: Vec<ExtraUser>,
     pub(crate) imports: Imports,
     pub(crate) stream_accounts: BTreeMap<String, String>,
     pub(crate) has_operator: bool,
@@ -67,6 +69,7 @@ impl Default for ClusterBuilder {
             node_servers: BTreeMap::new(),
             name: None,
             accounts: vec![String::from("APP")],
+            extra_users: Vec::new(),
             imports: Imports::default(),
             stream_accounts: BTreeMap::new(),
             has_operator: false,

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::credentials::Credentials;
+use crate::extra_user::ExtraUser;
 use crate::imports::Imports;
 use crate::operator::Operator;
 use crate::server_config::{FileSettings, quote};
@@ -43,6 +44,7 @@ pub(crate) struct ClusterSettings {
     pub(crate) standalone: bool,
     pub(crate) system: Credentials,
     pub(crate) accounts: Vec<Credentials>,
+    pub(crate) extra_users: Vec<ExtraUser>,
     pub(crate) imports: Imports,
     /// The accounts of the streams that are not in the first one.
     pub(crate) stream_accounts: BTreeMap<String, String>,
@@ -296,14 +298,17 @@ fn accounts(cluster: &ClusterSettings, store: &Path) -> Vec<String> {
     if let Some(operator) = &cluster.operator {
         return [lines, operator.config(store)].concat();
     }
-    lines.extend([String::from("accounts {"), account(&cluster.system, "")]);
+    lines.extend([
+        String::from("accounts {"),
+        account(cluster, &cluster.system, ""),
+    ]);
     for user in &cluster.accounts {
         // A `jetstream` block with limits replaces the first line.
         let limits = cluster.file.lines(&["accounts", &user.account]).into_iter();
         let limits: String = limits.flat_map(|line| [line, "\n".into()]).collect();
         let shared = exports_and_imports(&cluster.imports, &user.account);
         let settings = format!("jetstream: enabled, {limits}{shared}");
-        lines.push(account(user, &settings));
+        lines.push(account(cluster, user, &settings));
     }
     lines.push(String::from("}"));
     lines
@@ -324,9 +329,19 @@ fn exports_and_imports(imports: &Imports, account: &str) -> String {
     }
 }
 
-fn account(user: &Credentials, settings: &str) -> String {
+fn account(cluster: &ClusterSettings, user: &Credentials, settings: &str) -> String {
+    let others = cluster
+        .extra_users
+        .iter()
+        .filter(|extra| match extra.is_system {
+            true => *user == cluster.system,
+            false => Some(user) == cluster.accounts.first(),
+        });
+    let others: String = others
+        .flat_map(|extra| [String::from(", "), extra.entry()])
+        .collect();
     format!(
-        "  {}: {{ {settings}users: [{{ user: {}, password: {} }}] }}",
+        "  {}: {{ {settings}users: [{{ user: {}, password: {} }}{others}] }}",
         quote(&user.account),
         quote(&user.user),
         quote(&user.password),

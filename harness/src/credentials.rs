@@ -15,3 +15,26 @@ pub struct Credentials {
     /// In [operator mode](crate::ClusterBuilder::operator), the content of the user's credentials file.
     pub creds: Option<String>,
 }
+
+impl Credentials {
+    pub(crate) fn random(account: &str, user: &str) -> Self {
+        Self {
+            account: account.to_owned(),
+            account_id: account.to_owned(),
+            creds: None,
+            user: user.to_owned(),
+            password: new_password(),
+        }
+    }
+}
+
+/// It begins with a letter, because nats.js takes the first digits after any colon of a URL for the port.
+pub(crate) fn new_password() -> String {
+    format!("p{}{}", random_hex(), random_hex())
+}
+
+/// Returns 64 random bits in hexadecimal.
+pub(crate) fn random_hex() -> String {
+    let bits = getrandom::u64().expect("the system has a source of randomness");
+    format!("{bits:016x}")
+}

@@ -8,6 +8,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+pub use crate::extra_user::ExtraUser;
+pub use crate::login::UserDirectory;
 pub use crate::process_group::ProcessGroup;
 pub use crate::server_config::read_config;
 
@@ -37,6 +39,7 @@ impl Cluster {
         let client = |user: &Credentials| ApiClient::new(user.clone(), thread.handle().clone());
         let (system_client, users) = (client(&system), vec![client(&user)]);
         let settings = ClusterSettings {
+            extra_users: Vec::new(),
             name: name.to_owned(),
             node_prefix: String::new(),
             standalone: is_standalone,
@@ -114,7 +117,7 @@ pub fn credentials(account: &str, user: &str, password: &str) -> Credentials {
 
 /// Returns 128 random bits in hexadecimal.
 pub fn new_password() -> String {
-    crate::bootstrap::new_password()
+    crate::credentials::new_password()
 }
 
 pub fn monitor_at(node: &str, address: SocketAddr) -> Monitor {

@@ -12,6 +12,7 @@ fn render_writes_all_settings_and_escapes_quotes() {
         password: String::from("p\"w"),
     };
     let cluster = ClusterSettings {
+        extra_users: Vec::new(),
         name: String::from("C"),
         node_prefix: String::from("n"),
         standalone: false,

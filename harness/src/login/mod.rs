@@ -6,8 +6,11 @@
 mod socket_owner;
 mod tls;
 
+use std::fmt::Debug;
 use std::io::{self, Cursor};
 use std::net::SocketAddr;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -47,6 +50,13 @@ pub struct ProxyLogin {
     kept: Vec<Credentials>,
     tls: Option<ProxyTls>,
     allows_other_users: bool,
+    directory: Option<Arc<dyn UserDirectory>>,
+}
+
+/// Chooses the user for a client with a login of its own.
+pub trait UserDirectory: Debug + Send + Sync + RefUnwindSafe {
+    /// Takes the fields of a `CONNECT`. Without a user, the server refuses the client.
+    fn find(&self, login: &Map<String, Value>) -> Option<Credentials>;
 }
 
 /// Why a client was not logged in. It never contains what the client sent.
@@ -86,6 +96,7 @@ impl ProxyLogin {
             kept: vec![login.clone()],
             tls: None,
             allows_other_users: false,
+            directory: None,
         }
     }
 
@@ -107,6 +118,14 @@ impl ProxyLogin {
     #[must_use]
     pub fn allow_other_users(mut self) -> Self {
         self.allows_other_users = true;
+        self
+    }
+
+    /// Lets a directory choose the users of the clients whose login is replaced.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn directory(mut self, directory: Arc<dyn UserDirectory>) -> Self {
+        self.directory = Some(directory);
         self
     }
 
@@ -166,14 +185,20 @@ impl ProxyLogin {
         let has = |field, value: &str| fields.get(field).is_some_and(|own| own == value);
         let mut kept = self.kept.iter();
         let login = match kept.find(|one| has("user", &one.user) && has("pass", &one.password)) {
-            Some(login) => login,
-            None if self.allows_other_users || is_own_socket(socket).await => &self.login,
+            Some(login) => Some(login.clone()),
+            None if self.allows_other_users || is_own_socket(socket).await => match &self.directory
+            {
+                Some(directory) => directory.find(fields),
+                None => Some(self.login.clone()),
+            },
             None => return Err(LoginProblem::OtherUser),
         };
         // Servers ignore the case of names.
         fields.retain(|name, _| !LOGIN_FIELDS.contains(&name.to_lowercase().as_str()));
-        fields.insert(String::from("user"), login.user.as_str().into());
-        fields.insert(String::from("pass"), login.password.as_str().into());
+        if let Some(login) = login {
+            fields.insert(String::from("user"), login.user.into());
+            fields.insert(String::from("pass"), login.password.into());
+        }
         Ok(())
     }
 }

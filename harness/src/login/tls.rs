@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::client::verify_server_name;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
 use crate::api_client::crypto_provider;
 
@@ -52,6 +52,22 @@ impl ProxyTls {
             host,
             is_first: false,
         })
+    }
+
+    /// Requires certificates of clients, which a CA has signed. `authority` is its certificate as PEM.
+    #[doc(hidden)]
+    pub fn verify_clients(mut self, authority: &[u8]) -> io::Result<Self> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authority).flatten());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), crypto_provider());
+        let config = ServerConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?
+            .with_client_cert_verifier(verifier.build().map_err(io::Error::other)?)
+            .with_cert_resolver(Arc::clone(&self.acceptor.config().cert_resolver));
+        self.acceptor = Arc::new(config).into();
+        Ok(self)
     }
 
     /// Expects the handshake before the `INFO`, like a server with `handshake_first`.

@@ -77,12 +77,16 @@ pub fn read_context(name: &str) -> Result<ConnectSettings, ContextError> {
         let directory = directory().ok_or_else(|| invalid(String::from("HOME is not set")))?;
         directory.join("context").join(format!("{name}.json"))
     };
+    let place = if is_path {
+        String::new()
+    } else {
+        format!("{}: ", path.display())
+    };
     let text = read_text(&path).map_err(|error| {
         let available = available(path.parent().filter(|_| !is_path));
-        invalid(format!("{}: {error}{available}", path.display()))
+        invalid(format!("{place}{error}{available}"))
     })?;
-    let file =
-        File::parse(&text).map_err(|error| invalid(format!("{}: {error}", path.display())))?;
+    let file = File::parse(&text).map_err(|error| invalid(format!("{place}{error}")))?;
     file.settings().map_err(invalid)
 }
 
@@ -100,8 +104,16 @@ fn directory() -> Option<PathBuf> {
     Some(base.join("nats"))
 }
 
-/// Lists the available contexts, in case the name was misspelled.
-fn available(directory: Option<&Path>) -> String {
+/// Lists the contexts of the `nats` CLI.
+pub fn context_names() -> Vec<String> {
+    names_in(
+        directory()
+            .map(|directory| directory.join("context"))
+            .as_deref(),
+    )
+}
+
+fn names_in(directory: Option<&Path>) -> Vec<String> {
     let entries = directory.and_then(|path| fs::read_dir(path).ok());
     let mut names: Vec<String> = entries
         .into_iter()
@@ -112,6 +124,12 @@ fn available(directory: Option<&Path>) -> String {
         })
         .collect();
     names.sort_unstable();
+    names
+}
+
+/// Lists the available contexts, in case the name was misspelled.
+fn available(directory: Option<&Path>) -> String {
+    let names = names_in(directory);
     if names.is_empty() {
         return String::new();
     }

@@ -7,17 +7,24 @@ use time::OffsetDateTime;
 
 /// The JWT of an account or a user.
 #[derive(Clone)]
-pub(crate) struct Jwt {
+#[doc(hidden)]
+pub struct Jwt {
     pub(crate) text: String,
-    pub(crate) name: String,
+    pub name: String,
+    /// The public key of the account or the user.
+    pub key: String,
     pub(crate) issuer: String,
     /// Seconds since 1970.
     pub(crate) issued_at: u64,
     pub(crate) is_expired: bool,
     /// The public key of the account, or of the user's account.
-    pub(crate) account: String,
+    pub account: String,
     /// Whether a user may not use all subjects, or has the permissions of a scoped signing key.
     pub(crate) is_restricted: bool,
+    /// Whether the permissions of a user are in the JWT of its account.
+    pub is_scoped: bool,
+    /// The claims that are specific to NATS.
+    pub content: Value,
 }
 
 impl Jwt {
@@ -26,7 +33,7 @@ impl Jwt {
         Self::parse(text, 'A').filter(|jwt| jwt.account == id)
     }
 
-    pub(super) fn of_user(text: &str) -> Option<Self> {
+    pub fn of_user(text: &str) -> Option<Self> {
         Self::parse(text, 'U')
     }
 
@@ -54,6 +61,7 @@ impl Jwt {
         Some(Self {
             text: text.trim().to_owned(),
             name: claims["name"].as_str().unwrap_or(subject).to_owned(),
+            key: subject.to_owned(),
             issuer: issuer.to_owned(),
             issued_at: claims["iat"].as_u64().unwrap_or(0),
             is_expired: claims["exp"]
@@ -66,6 +74,8 @@ impl Jwt {
             }
             .to_owned(),
             is_restricted: has_rules("pub") || has_rules("sub") || is_scoped,
+            is_scoped,
+            content: content.clone(),
         })
     }
 }

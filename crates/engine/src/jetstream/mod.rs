@@ -71,7 +71,6 @@ pub use context::{ContextError, read_context, read_key_file, read_secret, select
 pub use error::{RequestError, Result};
 pub(crate) use gather::Broadcast;
 pub use inventory::StreamInventory;
-pub(crate) use jwt::Jwt;
 pub(crate) use listing::UNSTARTED_STREAM;
 pub use listing::{StreamListing, UnresponsiveStream};
 pub use liveness::Liveness;
@@ -104,3 +103,5 @@ pub(crate) use tenure::DATES_RESTORES_SINCE;
 pub use tls::Tls;
 pub(crate) use turn::Turn;
 pub(crate) use versions::{SERVER_PING, Server};
+#[doc(hidden)]
+pub use {context::context_names, jwt::Jwt};

@@ -59,6 +59,26 @@ impl ConnectSettings {
         }
     }
 
+    /// Returns the name or the nkey by which a server configuration knows the user.
+    #[doc(hidden)]
+    pub async fn user_name(&self) -> Option<String> {
+        let fields = self.effective_login().fields("").await.ok()?;
+        fields["user"]
+            .as_str()
+            .or(fields["nkey"].as_str())
+            .map(str::to_owned)
+    }
+
+    /// Returns the host and the port of each server.
+    #[doc(hidden)]
+    pub fn endpoints(&self) -> Vec<(String, u16)> {
+        let addresses = self.parse_addresses().unwrap_or_default();
+        addresses
+            .iter()
+            .map(|address| (address.host().to_owned(), address.port()))
+            .collect()
+    }
+
     /// Adds a token. It is sent together with an nkey, credentials or a JWT, which auth callout services can require,
     /// and replaces any other login.
     ///
