@@ -1034,6 +1034,22 @@ func (d *Drill) CreateStream(stream string, options ...CreateStreamOptions) {
 	d.run("create_stream", Fields{"stream": stream}, options)
 }
 
+// EnsureStreamsOptions are the optional fields of [Drill.EnsureStreams].
+type EnsureStreamsOptions struct {
+	// Time limit for each stream [default: 60s].
+	Within time.Duration `step:"within"`
+}
+
+// EnsureStreams runs the step "ensure_streams". Create the missing streams and
+// consumers without their messages, as a service does when it starts.
+//
+// Use it between a loss and a restore, which then finds empty streams in its way. The
+// lost messages still have to come back.
+func (d *Drill) EnsureStreams(options ...EnsureStreamsOptions) {
+	d.t.Helper()
+	d.run("ensure_streams", Fields{}, options)
+}
+
 // CreateConsumerOptions are the optional fields of [Drill.CreateConsumer].
 type CreateConsumerOptions struct {
 	// Fields of the consumer configuration, as the server names them.

@@ -16,7 +16,11 @@ pub(crate) enum Drill {
     /// Each drill starts real servers, breaks and recovers them, and reads every replica from its disk. The result is
     /// pass, fail or inconclusive. A missing server binary is downloaded. Drills that were selected by group, guarantee
     /// or pattern are skipped if this machine can't run them. The exit code is then 11, unless --allow-skipped names them.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = format!("Examples:
+  lifeboat drill run r3-leader-replaced --server-version 2.14.6
+  lifeboat drill run drills/*.toml --junit drills.xml --html
+
+{EXIT_CODES}"))]
     Run(DrillRun),
     /// Write the first drills for your own streams
     ///
@@ -112,9 +116,15 @@ pub(crate) struct DrillInit {
     /// Use these files instead of a live system: JSON, NACK resources or a backup; can be repeated
     #[arg(long, value_name = "PATH", conflicts_with_all = ["include", "exclude"])]
     pub definitions: Vec<PathBuf>,
-    /// Take limits and timing from this nats-server configuration
+    /// Take limits, timing, users and TLS from this nats-server configuration
     #[arg(long, value_name = "FILE")]
     pub server_config: Option<PathBuf>,
+    /// User of the backup script, if the script takes its login from the environment
+    #[arg(long, value_name = "NAME", conflicts_with = "helm_chart")]
+    pub backup_user: Option<String>,
+    /// User of the restore script, if the script takes its login from the environment
+    #[arg(long, value_name = "NAME", conflicts_with = "helm_chart")]
+    pub restore_user: Option<String>,
     /// The nats-server version in production [default: that of the live system, or the newest]
     #[arg(long, value_name = "VERSION")]
     pub server_version: Option<String>,
@@ -178,6 +188,9 @@ pub(crate) struct DrillRun {
     /// Count known failures as failures, in the exit code and in all reports
     #[arg(long)]
     pub fail_on_known: bool,
+    /// Write report.html into the artifacts of each run
+    #[arg(long)]
+    pub html: bool,
     /// Accept that drills with matching names are skipped, such as '*'; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = super::shared::pattern)]
     pub allow_skipped: Vec<glob::Pattern>,

@@ -118,6 +118,7 @@ fn check_within_drill(settings: &ConnectSettings) -> Result<(), Failure> {
     if settings.servers.iter().all(|url| drill.contains(url)) {
         return Ok(());
     }
+    DrillServers::report_refusal();
     let text = format!(
         "{} does not lead to the drill's servers; use the drill's $NATS_URL, or `contexts` in the scenario",
         settings.redacted_servers()

@@ -174,6 +174,9 @@ fn latest_run_hint(path: &Path) -> String {
     });
     let latest = runs.max();
     latest.map_or_else(String::new, |latest| {
-        format!("; did you mean its latest run, {}?", latest.display())
+        format!(
+            "; did you mean its latest run, {}? `drill run --html` writes a report of each run",
+            latest.display()
+        )
     })
 }

@@ -6,11 +6,11 @@ use maud::{Markup, html};
 use super::artifacts::RunArtifacts;
 use super::cluster_timeline::ClusterTimeline;
 use super::document::{Document, badge, command_line, fact, table};
-use super::format::{date, optional_seconds, parse_time, pluralize, result_class, seconds};
+use super::format::{date, optional_seconds, parse_time, pluralize, seconds};
 use super::timeline::{StepSpan, Timeline};
-use super::{apps, kubernetes_events, logs, losses, metrics, replicas, timeline_panels};
+use super::{apps, findings, kubernetes_events, logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
-    CheckReport, Coverage, Finding, HistoryIndex, Model, RunRecord, StreamIndex, judge,
+    CheckReport, Coverage, HistoryIndex, Model, RunRecord, StreamIndex, count_consumed, judge,
     losses as find_losses,
 };
 use crate::drill::rules;
@@ -19,9 +19,6 @@ use crate::matrix::RetestedFailure;
 use crate::model::TestResult;
 use crate::report::headline;
 use crate::scenario::Catalog;
-
-/// The longest text of a finding, in characters. Some findings name every message.
-const MAX_FINDING: usize = 1200;
 
 /// The parameters of a run.
 #[derive(Default)]
@@ -55,10 +52,15 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let lost_by_apps: u64 = details.apps.iter().map(|app| app.lost).sum();
     let has_other_losses =
         |report: &&CheckReport| lost_by_apps == 0 || report.metrics.lost > lost_by_apps;
+    let cause = record.and(details.cause.as_ref());
     let body = html! {
         (problems(run))
-        @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default())) }
-        @if let Some(record) = record { (findings(&record.report.findings)) }
+        @if let Some(cause) = cause { (findings::cause(cause)) }
+        @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default(), model.as_ref().map_or(0, count_consumed))) }
+        @if let Some(record) = record {
+            @if cause.is_some() { (findings::consequences(&record.report.findings)) }
+            @else { (findings::section(&record.report.findings)) }
+        }
         @if record.is_some() { (coverage(&details.coverage)) }
         (apps::section(&details))
         (timeline_panels::section(&timeline, cluster.as_ref()))
@@ -142,10 +144,8 @@ fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
         dl .facts {
             (fact("Server", &html! { "nats-server " (info.server) }))
             (fact("Runtime", &html! { (info.runtime) }))
-            (fact("Seed", &html! { (info.seed) }))
             (fact("Started", &html! { time datetime=(info.started_at) { (date(&info.started_at)) } }))
             (fact("Duration", &html! { (seconds(elapsed)) }))
-            div .full-row { dt { "SHA-256 of nats-server" } dd .hash { (info.server_sha256) } }
         }
     }
 }
@@ -174,28 +174,6 @@ fn problems(run: &RunArtifacts) -> Markup {
             section .problems {
                 h2 { "Problems with the artifacts" }
                 ul { @for problem in problems { li { (problem) } } }
-            }
-        }
-    }
-}
-
-/// Renders all findings, worst first, each with the meaning of its kind.
-fn findings(findings: &[Finding]) -> Markup {
-    html! {
-        section id="findings" {
-            h2 { "Findings" }
-            @if findings.is_empty() {
-                p { "None. Every expectation was met." }
-            } @else {
-                ul .findings {
-                    @for finding in findings {
-                        li class=(result_class(finding.result)) {
-                            p .kind { b { (finding.kind.id()) } " " span .muted { (finding.result) } }
-                            p .detail { (finding.text.chars().take(MAX_FINDING).collect::<String>()) }
-                            p .muted { (finding.kind.meaning()) }
-                        }
-                    }
-                }
             }
         }
     }
@@ -323,12 +301,16 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
         section id="run-again" {
             h2 { "Run this drill again" }
             @if has_server { pre { (command_line(&arguments)) } }
+            dl .facts {
+                (fact("Seed", &html! { (info.seed) }))
+                div .full-row { dt { "SHA-256 of nats-server" } dd .hash { (info.server_sha256) } }
+            }
             p .muted {
                 @if has_server {
                     "The seed repeats the random choices of the drill, but not the timing of servers and networks. "
                     @if !is_built_in { "The scenario file is stored with the history. " }
-                    @if run.scenario.as_ref().is_some_and(|scenario| scenario.setup.has_config()) {
-                        "Its server configuration is not: name the original scenario file instead. "
+                    @if run.scenario.as_ref().is_some_and(|scenario| scenario.setup.has_config() || !scenario.setup.commands().is_empty()) {
+                        "Its scripts and its server configuration are not: name the original scenario file instead. "
                     }
                     @if info.runtime == KUBERNETES { "Its chart and values are not: name the original scenario file instead. " }
                 } @else { "The server version and the seed are unknown. " }

@@ -10,9 +10,13 @@ use crate::checker::{CheckReport, Details, FindingKind, Metrics, RecoveryMetrics
 use crate::drill::rules;
 use crate::model::TestResult;
 
-/// Renders the metrics of a run as tiles.
-pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics) -> Markup {
-    let metrics = &report.metrics;
+/// Renders the metrics of a run as tiles. Its evicted messages include the `consumed` ones.
+pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics, consumed: u64) -> Markup {
+    let metrics = &Metrics {
+        evicted: report.metrics.evicted.saturating_sub(consumed),
+        ..report.metrics.clone()
+    };
+    let is_loss_expected = report.result == TestResult::Pass && metrics.lost > 0;
     let lost = match metrics.unread_streams {
         0 => number(metrics.lost),
         _ => String::from("?"),
@@ -30,7 +34,7 @@ pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics) -> Markup
                 (metric("Acknowledged", &number(metrics.acknowledged), false))
                 (metric("Rejected", &number(metrics.rejected), false))
                 (metric("Unknown", &number(metrics.unknown), false))
-                (metric("Lost (recovery point)", &lost, has_failed(&losses::LOST)))
+                (metric(if is_loss_expected { "Lost as expected" } else { "Lost (recovery point)" }, &lost, has_failed(&losses::LOST)))
                 @if metrics.lost > 0 {
                     (metric("Recovery point in time", &optional_seconds(recovery.recovery_point_seconds), false))
                     (metric("Destroyed during the recovery", &number(recovery.destroyed_in_recovery), false))
@@ -43,6 +47,7 @@ pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics) -> Markup
                 @for (region, seconds) in &metrics.write_outage_by_region {
                     (metric(&format!("Write outage in {region}"), &optional_seconds(Some(*seconds)), false))
                 }
+                @if consumed > 0 { (metric("Consumed", &number(consumed), false)) }
                 @for (name, count, kinds) in rare_metrics(metrics) {
                     @if count > 0 { (metric(name, &number(count), has_failed(kinds))) }
                 }

@@ -13,6 +13,7 @@ mod document;
 mod drill;
 mod error;
 mod exploration;
+mod findings;
 mod format;
 mod kubernetes_events;
 mod logs;

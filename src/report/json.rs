@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::checker::{
     AppMetrics, Coverage, DeliveryMetrics, Details, Finding, RecoveryMetrics, RunRecord,
+    RunbookFailure,
 };
 use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 use crate::model::TestResult;
@@ -84,6 +85,9 @@ pub(crate) struct RunOutput {
     /// What was checked of each stream, consumer and application, and what was not.
     #[serde(default)]
     coverage: Vec<Coverage>,
+    /// The command of a step from which the failures follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cause: Option<RunbookFailure>,
 }
 
 impl RunOutput {
@@ -95,6 +99,7 @@ impl RunOutput {
             apps: details.apps,
             delivery: details.delivery,
             coverage: details.coverage,
+            cause: details.cause,
         }
     }
 }

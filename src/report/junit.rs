@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::checker::RunRecord;
+use crate::checker::{Details, RunRecord};
 use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
@@ -63,10 +63,25 @@ fn test_case(run: &RunRecord) -> TestCase {
             TestResult::Pass | TestResult::Fail => NonSuccessKind::Failure,
         };
         let mut status = TestCaseStatus::non_success(kind);
-        status.set_message(format!("{}, {}", run.result(), run.difference()));
-        let findings = run.report.findings.iter();
-        let texts: Vec<_> = findings.map(|finding| finding.text.as_str()).collect();
-        status.set_description(texts.join("\n"));
+        let mut message = format!("{}, {}", run.result(), run.difference());
+        let mut lines = Vec::new();
+        if let Some(cause) = Details::read(&run.artifacts).cause {
+            message = format!("{message}: {}", cause.headline());
+            lines = [
+                vec![cause.headline()],
+                cause.evidence(),
+                vec![String::from("\nConsequences:")],
+            ]
+            .concat();
+        }
+        lines.extend(
+            run.report
+                .findings
+                .iter()
+                .map(|finding| finding.text.clone()),
+        );
+        status.set_message(message);
+        status.set_description(lines.join("\n"));
         status
     };
     let mut case = TestCase::new(run.scenario.clone(), status);

@@ -5,7 +5,8 @@ use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
 use lifeboat_drill::summary::{
-    counts, port_forward_note, recovery_time, remarks, restore_test_table, runs_table, unchecked,
+    counts, finding_label, port_forward_note, recovery_time, remarks, restore_test_table,
+    runs_table, unchecked,
 };
 
 use super::skipped::{skipped_count, skipped_lines};
@@ -41,10 +42,24 @@ pub(crate) fn markdown_with_skipped(runs: &[RunRecord], skipped: &[SkippedDrill]
     });
     parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
     for run in runs.iter().filter(|run| !run.is_as_expected()) {
+        let mut lines = Vec::new();
+        if let Some(cause) = Details::read(&run.artifacts).cause {
+            lines.push(format!("- **cause**: {}", escape(&cause.headline())));
+            lines.extend(
+                cause
+                    .evidence()
+                    .iter()
+                    .map(|line| format!("  - {}", escape(line))),
+            );
+        }
         let findings = run.report.findings.iter();
-        let lines: Vec<_> = findings
-            .map(|finding| format!("- {}: {}", finding.result, escape(&finding.text)))
-            .collect();
+        lines.extend(findings.map(|finding| {
+            format!(
+                "- {}: {}",
+                finding_label(finding.result),
+                escape(&finding.text)
+            )
+        }));
         parts.push(format!(
             "**{} on {}**: {}, {}:\n\n{}",
             escape(&run.scenario),

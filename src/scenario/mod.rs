@@ -2,7 +2,7 @@
 
 mod deprecated;
 mod documentation;
-mod kubernetes_tools;
+mod host_tools;
 mod starter;
 
 pub use deprecated::*;
@@ -14,9 +14,9 @@ pub use lifeboat_drill::scenario::{
     Catalog, Scenario, ScenarioRecorder, Source, TypedStep, load, schema,
 };
 
-pub(crate) use kubernetes_tools::warn_of_kubernetes_tools;
+pub(crate) use host_tools::warn_of_host_tools;
 pub(crate) use lifeboat_drill::scenario::{Control, load_unfinished};
 pub(crate) use starter::{
-    NEXT_OVERRIDES, OVERRIDES, StarterFile, StarterRelease, StoreLimits, System, release_files,
-    starter_files,
+    NEXT_OVERRIDES, OVERRIDES, ScriptLogin, StarterAccess, StarterFile, StarterRelease,
+    StoreLimits, System, release_files, starter_files,
 };

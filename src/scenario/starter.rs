@@ -1,25 +1,25 @@
 //! The first drills for a user's system, with the scripts and the workflow that they need.
 
+mod access;
 mod capacity;
 mod files;
 mod parts;
 mod release;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use semver::Version;
 use toml::Value;
 
 use crate::spec::{Diagnostic, StreamSpec};
+pub(crate) use access::{ScriptLogin, StarterAccess};
 pub(crate) use capacity::StoreLimits;
 use capacity::{Capacity, Placed};
 pub(crate) use files::StarterFile;
 use files::{read_streams, scripts};
-use lifeboat_drill::steps::NO_KUBERNETES;
 use parts::{
-    back_up, delete_streams, lose, remove_peer, restore, run, step, stop_publishers, wait_for,
-    workload_and_steps,
+    back_up, lose, recover, replace_victim, run, step, stop_publishers, wait_for_replicated,
+    wait_ready, workload_and_steps,
 };
 pub(crate) use release::{NEXT_OVERRIDES, OVERRIDES, StarterRelease, release_files};
 
@@ -27,6 +27,7 @@ const WORKFLOW: &str = include_str!("starter/workflow.yml");
 
 /// What is known of a user's system.
 pub(crate) struct System {
+    pub(crate) access: StarterAccess,
     /// The paths of the definitions and of the server configuration, relative to the drills.
     #[doc(hidden)]
     pub(crate) definitions: Vec<String>,
@@ -73,7 +74,7 @@ pub(crate) fn starter_files(
     Ok(all
         .into_iter()
         .flatten()
-        .chain(scripts())
+        .chain(scripts(&streams, system.access.starter_context.as_deref()))
         .chain([workflow])
         .collect())
 }
@@ -97,19 +98,7 @@ struct Drill<'a> {
     lost: &'static str,
 }
 
-fn prefix() -> String {
-    format!("{NO_KUBERNETES} ")
-}
-
 impl Drills<'_> {
-    /// The first stream with the most replicas.
-    fn most_replicated(&self) -> Option<&StreamSpec> {
-        self.streams
-            .iter()
-            .rev()
-            .max_by_key(|stream| stream.replicas)
-    }
-
     fn capacity(&self) -> Capacity<'_> {
         Capacity {
             streams: self.streams,
@@ -122,67 +111,81 @@ impl Drills<'_> {
         self.capacity().nodes()
     }
 
-    /// The streams with one replica, each with these nodes to choose from.
-    fn singles(&self, nodes: &[usize]) -> Vec<Placed<'_>> {
-        let singles = self.streams.iter().filter(|stream| stream.replicas == 1);
-        singles.map(|stream| (stream, nodes.to_vec())).collect()
+    /// Puts a replica of each stream that `is_hit` on the first node, and keeps the other streams away from it, as far as they fit.
+    fn place_on_victim(&self, is_hit: impl Fn(&StreamSpec) -> bool) -> (usize, Vec<Placed<'_>>) {
+        let nodes = self.nodes() + usize::from(self.capacity().is_tight());
+        let candidates = self.streams.iter().map(|stream| {
+            let first = if is_hit(stream) { 1 } else { 2 };
+            (stream, (first..=nodes).collect())
+        });
+        (nodes, self.capacity().place(candidates.collect(), nodes))
     }
 
     fn lost_node(&self) -> Option<StarterFile> {
-        let stream = self
-            .most_replicated()
-            .filter(|stream| stream.replicas >= 3)?;
-        let nodes = self.nodes() + 1;
-        let survivors: Vec<_> = (1..=nodes).filter(|node| *node != 2).collect();
-        let mut candidates = vec![(stream, (2..=nodes).collect())];
-        candidates.extend(self.singles(&survivors));
-        let placement = self.capacity().place(candidates, nodes);
+        let is_repaired = |stream: &StreamSpec| stream.replicas >= 3;
+        if !self.streams.iter().any(is_repaired) {
+            return None;
+        }
+        let (nodes, placement) = self.place_on_victim(is_repaired);
+        let mut steps = vec![run(), lose("n1"), run(), replace_victim(), wait_ready()];
+        steps.extend(wait_for_replicated(self.streams).chain([run()]));
         Some(self.file(&Drill {
             name: "lost-node",
             guarantee: "replica-repair",
-            about: "A node is lost with its disk. A spare node takes over its replicas, and no message is lost.",
-            nodes: nodes + usize::from(self.capacity().is_tight()),
+            about: "A node is lost with its disk. It returns empty, copies its replicas, and no message is lost.",
+            nodes,
             server: None,
             placement,
-            steps: vec![run(), lose("n2"), remove_peer(), wait_for(stream), run()],
+            steps,
             lost: "nothing",
         }))
     }
 
     fn lost_replica(&self) -> Option<StarterFile> {
-        let nodes = self.nodes() + 1;
-        let candidates = self.singles(&Vec::from_iter(1..=nodes));
-        let placement = self.capacity().place(candidates, nodes);
-        let lost = placement.iter().filter(|(_, nodes)| *nodes == [1]);
-        let lost: BTreeSet<_> = lost.map(|(stream, _)| &stream.name).collect();
-        if lost.is_empty() || self.nodes() == 1 {
+        if self.nodes() == 1 || self.streams.iter().all(|stream| stream.replicas > 1) {
             return None;
         }
-        let mut steps = Vec::from(back_up(&prefix()));
-        steps.extend([lose("n1"), stop_publishers(), remove_peer()]);
-        steps.extend(delete_streams(self.streams, lost));
-        steps.extend([restore(&prefix()), step("", "start_workload = {}"), run()]);
+        // A stream with two replicas has no quorum without either.
+        let (nodes, placement) = self.place_on_victim(|stream| stream.replicas != 2);
+        let mut disaster = vec![
+            stop_publishers(),
+            lose("n1"),
+            replace_victim(),
+            wait_ready(),
+        ];
+        disaster.extend(wait_for_replicated(self.streams));
         Some(self.file(&Drill {
             name: "lost-single-replica",
             guarantee: "restore-r1",
             about: "A node with streams that have one replica is lost. They are restored from the backup.",
-            nodes: nodes + usize::from(self.capacity().is_tight()),
+            nodes,
             server: None,
             placement,
-            steps,
+            steps: self.with_runbook(disaster),
             lost: "after-backup",
         }))
     }
 
+    /// Puts the backup before the steps of a disaster, and the restore after them.
+    fn with_runbook(&self, disaster: Vec<String>) -> Vec<String> {
+        let access = &self.system.access;
+        let backup = back_up(&access.backup_login).into_iter();
+        backup
+            .chain(disaster)
+            .chain(recover(&access.restore_login))
+            .collect()
+    }
+
     fn lost_cluster(&self) -> StarterFile {
-        let mut steps = Vec::from(back_up(&prefix()));
-        steps.push(step("", "kill_all = { wipe = true }"));
-        steps.push(step(
-            "The servers return with empty disks.",
-            "start_all = {}",
-        ));
-        steps.push(step("", "wait_ready = {}"));
-        steps.extend([restore(&prefix()), step("", "start_workload = {}"), run()]);
+        let steps = self.with_runbook(vec![
+            stop_publishers(),
+            step("", "kill_all = { wipe = true }"),
+            step(
+                "The servers return under their names, with empty disks.",
+                "start_all = {}",
+            ),
+            wait_ready(),
+        ]);
         self.file(&Drill {
             name: "lost-cluster",
             guarantee: "account-restore",
@@ -207,7 +210,8 @@ impl Drills<'_> {
         for node in 1..=self.nodes() {
             let upgrade = format!("upgrade = {{ node = \"n{node}\", to = \"{to}\" }}");
             steps.push(step(&std::mem::take(&mut comment), &upgrade));
-            steps.extend(self.most_replicated().map(wait_for));
+            steps.push(wait_ready());
+            steps.extend(wait_for_replicated(self.streams));
         }
         steps.push(run());
         self.file(&Drill {
@@ -233,8 +237,8 @@ impl Drills<'_> {
         } = drill;
         let definitions = Value::from(self.system.definitions.clone());
         let mut parts = vec![format!(
-            "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\ndefinitions = {definitions}\n\
-             # The contexts that your scripts name:\n# contexts = {{ prod = \"streams\", sys = \"system\" }}\n"
+            "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\ndefinitions = {definitions}\n{}",
+            self.system.access.context_lines()
         )];
         if !drill.placement.is_empty() {
             let lines = drill.placement.iter().map(|(stream, nodes)| {
@@ -260,7 +264,10 @@ impl Drills<'_> {
             let all = (1..=*nodes).map(|node| format!("n{node} = \"{version}\""));
             format!("node_servers = {{ {} }}\n", Vec::from_iter(all).join(", "))
         });
-        parts.push(format!("[cluster]\nnodes = {nodes}\n{server}{config}\n"));
+        let (version, access) = (&self.system.version, self.system.access.cluster_lines());
+        parts.push(format!(
+            "[cluster]\nnodes = {nodes}\nserver = \"{version}\"\n{server}{config}\n{access}"
+        ));
         parts.extend(workload_and_steps(self.streams, &drill.steps, lost, &[]));
         StarterFile {
             name: format!("{name}.toml"),

@@ -7,6 +7,7 @@ mod live_status;
 mod terminal_frame;
 mod transfer;
 mod verbose;
+mod wrap;
 
 use std::error::Error;
 use std::io::{self, IsTerminal as _, Write as _};
@@ -23,6 +24,7 @@ pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;
 pub use transfer::{AccountBars, TransferProgress};
 pub(crate) use verbose::enable_verbose;
+pub(crate) use wrap::wrap_indented;
 
 /// Prints data to standard output.
 ///

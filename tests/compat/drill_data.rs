@@ -223,6 +223,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case(SECOND, "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "restarted", "inconclusive", "changed no stream")]
+#[case("result-4", "runbook", "fail", "user restore lacks the permission")]
 #[case("result-4", "service", "fail", "1 never stored")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,

@@ -83,6 +83,8 @@ class Steps(ABC):
         store: str | Sequence[str] | None = None,
         within: Duration | None = None,
         fails: bool = False,
+        user: str | None = None,
+        host_tools: Literal["run", "refuse", "skip"] | None = None,
     ) -> None:
         """Run a shell command, such as a script of a runbook.
 
@@ -103,6 +105,12 @@ class Steps(ABC):
         :param within: Time limit [default: 60s, or 10m on Kubernetes].
 
         :param fails: The command has to exit with an error.
+
+        :param user: User of `config` or `credentials`, whose login the command gets
+        [default: the drill's own].
+
+        :param host_tools: What happens to calls of `docker`, `podman`, `systemctl`,
+        `kubectl`, `helm`, `ssh` and `sudo` [default: run].
         """
         fields = {
             "command": command,
@@ -111,6 +119,8 @@ class Steps(ABC):
             "store": store,
             "within": duration_text(within),
             "fails": fails or None,
+            "user": user,
+            "host_tools": host_tools,
         }
         await self.step("exec", fields)
 
@@ -1367,6 +1377,24 @@ class Steps(ABC):
             "within": duration_text(within),
         }
         await self.step("create_stream", fields)
+
+    async def ensure_streams(
+        self,
+        *,
+        within: Duration | None = None,
+    ) -> None:
+        """Create the missing streams and consumers without their messages, as a service
+        does when it starts.
+
+        Use it between a loss and a restore, which then finds empty streams in its way.
+        The lost messages still have to come back.
+
+        :param within: Time limit for each stream [default: 60s].
+        """
+        fields = {
+            "within": duration_text(within),
+        }
+        await self.step("ensure_streams", fields)
 
     async def create_consumer(
         self,

@@ -33,6 +33,9 @@ pub mod spec;
 mod traffic;
 
 #[doc(hidden)]
+pub mod access;
+
+#[doc(hidden)]
 pub mod artifacts;
 #[doc(hidden)]
 pub mod compat;

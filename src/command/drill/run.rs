@@ -1,5 +1,6 @@
 //! `drill run`
 
+use std::collections::BTreeSet;
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
@@ -11,13 +12,15 @@ use super::kubernetes;
 use super::scenarios::{Runner, exit_of, find_server, print_runs, run_name, select};
 use super::selection::{Selection, announce, exit_with_skipped, unfinished};
 use crate::checker::RunRecord;
-use crate::cli::DrillRun;
+use crate::cli::{DrillRun, ServerArgs};
 use crate::command::interrupt::interruption;
-use crate::command::report_files::{ReportFiles, ReportTexts};
+use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::command::{Failure, Outcome};
-use crate::environment::check_configs;
+use crate::environment::{check_access, check_configs};
 use crate::exit::Exit;
+use crate::html_report::HtmlReport;
 use crate::matrix::{SkipCause, SkippedDrill};
+use crate::model::quote_path;
 use crate::report::{junit_with_skipped, markdown_with_skipped, metrics_with_skipped};
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
@@ -50,9 +53,34 @@ async fn find_servers(options: &DrillRun, sources: &[Source]) -> Result<Servers,
             "--kube-context needs --runtime kubernetes",
         ));
     }
-    let (server, runtime) = find_server(&options.server, &options.runtime).await?;
+    let (server, runtime) =
+        find_server(&choose_server(options, sources)?, &options.runtime).await?;
     ui::status(&format!("{server}: {}", server.path.display()));
     Ok(Servers::Local(server, runtime))
+}
+
+/// Without an option for the server, the scenarios can name its version.
+fn choose_server(options: &DrillRun, sources: &[Source]) -> Result<ServerArgs, Failure> {
+    let mut server = options.server.clone();
+    if server.server_version.is_some()
+        || server.server_binary.is_some()
+        || options.runtime.image.is_some()
+    {
+        return Ok(server);
+    }
+    let versions = sources
+        .iter()
+        .filter_map(|source| source.scenario.setup.cluster.default_server.as_ref());
+    let mut versions = Vec::from_iter(BTreeSet::from_iter(versions.map(ToString::to_string)));
+    if versions.len() > 1 {
+        let text = format!(
+            "the scenarios name the servers {}; run them separately, or pass --server-version",
+            versions.join(" and ")
+        );
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    server.server_version = versions.pop();
+    Ok(server)
 }
 
 /// Leaves out the drills that can't run, and checks the others. Returns what to report of each drill if it lacks runs.
@@ -88,8 +116,14 @@ async fn plan(
         can_run
     });
     announce(&drills);
+    let mut reported = BTreeSet::new();
     for source in sources {
-        check_configs(&source.scenario.setup, server, options.server.offline).await?;
+        let setup = &source.scenario.setup;
+        let mut notes = check_configs(setup, server, options.server.offline).await?;
+        notes.extend(check_access(setup).unwrap_or_default());
+        for note in notes.iter().filter(|note| reported.insert((*note).clone())) {
+            ui::status(note);
+        }
     }
     Ok(drills)
 }
@@ -108,19 +142,7 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
         () = &mut interrupted => return Err(interruption()),
     };
     let reports = ReportFiles::create(&options.reports)?;
-    let (runtime, jobs) = match &servers {
-        Servers::Local(_, runtime) => (*runtime, options.jobs),
-        // The load of this machine says nothing about the cluster.
-        Servers::Kubernetes(_) => (Runtime::default(), options.jobs.or(Some(1))),
-    };
-    let runner = Runner {
-        runtime,
-        artifacts: options.artifacts,
-        seed: options.seed,
-        offline: options.server.offline,
-        pool: ResourcePool::for_jobs(jobs.map(usize::from)),
-        progress: DrillProgress::new(ui::can_draw(options.no_progress)),
-    };
+    let runner = new_runner(&options, &servers);
     let rounds = usize::from(options.repeat);
     let all = (1..=rounds).flat_map(|round| sources.iter().map(move |source| (source, round)));
     let mut running = futures_util::stream::iter(all.enumerate())
@@ -166,5 +188,54 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
             .is_none()
             .then(|| metrics_with_skipped(&runs, &skipped)),
     })?;
+    advise_repetition(&runs, &sources, runner.runtime);
+    if options.html {
+        runs.iter().try_for_each(write_html)?;
+    }
     failure.map_or_else(|| Ok(exit_with_skipped(exit_of(&runs), &skipped)), Err)
+}
+
+fn new_runner(options: &DrillRun, servers: &Servers) -> Runner {
+    let (runtime, jobs) = match servers {
+        Servers::Local(_, runtime) => (*runtime, options.jobs),
+        // The load of this machine says nothing about the cluster.
+        Servers::Kubernetes(_) => (Runtime::default(), options.jobs.or(Some(1))),
+    };
+    Runner {
+        runtime,
+        artifacts: options.artifacts.clone(),
+        seed: options.seed,
+        offline: options.server.offline,
+        pool: ResourcePool::for_jobs(jobs.map(usize::from)),
+        progress: DrillProgress::new(ui::can_draw(options.no_progress)),
+    }
+}
+
+fn write_html(run: &RunRecord) -> Result<(), Failure> {
+    let report = HtmlReport::from_artifacts(&run.artifacts)?;
+    write_atomically(&report.default_path, &report.html)?;
+    ui::status(&format!(
+        "report of {}: {}",
+        run.scenario,
+        report.default_path.display()
+    ));
+    Ok(())
+}
+
+/// The copy of a scenario in the artifacts lacks its scripts and its server configuration, so only the original repeats a run.
+fn advise_repetition(runs: &[RunRecord], sources: &[Source], runtime: Runtime) {
+    for Source { scenario, path, .. } in sources {
+        let has_files = scenario.setup.has_config() || !scenario.setup.commands().is_empty();
+        let unexpected = runs
+            .iter()
+            .find(|run| run.scenario == scenario.name && !run.is_as_expected());
+        if let Some(run) =
+            unexpected.filter(|_| has_files && path.is_file() && !scenario.setup.is_on_kubernetes())
+        {
+            let (file, server, seed) = (quote_path(path), &run.server, run.seed);
+            ui::status(&format!(
+                "repeat it: lifeboat drill run {file} --server-version {server} --runtime {runtime} --seed {seed}"
+            ));
+        }
+    }
 }

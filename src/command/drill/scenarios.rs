@@ -19,7 +19,7 @@ use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
 use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{run_drill, run_on_kubernetes};
-use crate::environment::{DrillSettings, check_configs};
+use crate::environment::{DrillSettings, check_access, check_configs};
 use crate::exit::Exit;
 use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
@@ -27,7 +27,7 @@ use crate::report::{
     RunsOutput, describe_definitions, drill_json, drills_on_terminal, drills_text, groups_text,
     summary_with_skipped,
 };
-use crate::scenario::{Catalog, Scenario, Source, warn_of_kubernetes_tools};
+use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
 use crate::ui::{self, DrillProgress};
 
@@ -78,6 +78,9 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
             let notes = check_configs(&scenario.setup, &binary, server.offline).await?;
             lines.extend(notes.iter().map(|note| format!("  {note}")));
         }
+        let access =
+            check_access(&scenario.setup).map_err(|reason| Failure::new(Exit::Usage, reason))?;
+        lines.extend(access.iter().map(|note| format!("  {note}")));
         let release = super::kubernetes::describe_release(scenario, None).await?;
         lines.extend(release.map(|text| format!("  {text}")));
         let apps = scenario.setup.apps.iter();
@@ -86,7 +89,7 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));
         ui::print(&lines.join("\n"))?;
-        for warning in warn_of_kubernetes_tools(scenario) {
+        for warning in warn_of_host_tools(&scenario.setup) {
             ui::status(&format!("warning: {}: {warning}", scenario.name));
         }
     }
@@ -206,7 +209,9 @@ pub(crate) fn print_runs(
     as_json: bool,
 ) -> Result<(), Failure> {
     if !as_json {
-        return Ok(ui::print(&summary_with_skipped(runs, skipped))?);
+        return Ok(ui::print(&ui::wrap_indented(&summary_with_skipped(
+            runs, skipped,
+        )))?);
     }
     let document = RUNS.with_old_keys(&RunsOutput::new(runs, skipped))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)

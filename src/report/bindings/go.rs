@@ -3,6 +3,9 @@
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
 use lifeboat_drill::FAULTS;
 
+/// Fields that steps have gained since their struct was released. A new field would break literals without keys.
+const LATER_FIELDS: [(&str, &str); 2] = [("exec", "user"), ("exec", "host_tools")];
+
 pub(super) fn file(methods: &[Method]) -> String {
     let functions: String = methods.iter().map(function).collect();
     let faults = Vec::from_iter(FAULTS.iter().map(|fault| format!("\t\"{fault}\",\n"))).concat();
@@ -14,7 +17,12 @@ pub(super) fn file(methods: &[Method]) -> String {
 
 fn function(method: &Method) -> String {
     let name = pascal_case(method.name);
-    let options = method.options_with_more_nodes();
+    let mut options = method.options_with_more_nodes();
+    options.retain(|option| {
+        !LATER_FIELDS
+            .iter()
+            .any(|(step, key)| *step == method.step && *key == option.key)
+    });
     let declare =
         |parameter: &Parameter| format!("{} {}", parameter.name, type_of(&parameter.kind));
     let mut parameters = Vec::from_iter(method.required.iter().map(declare));

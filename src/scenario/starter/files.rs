@@ -2,19 +2,21 @@
 
 use std::path::Path;
 
+use crate::model::quote;
 use crate::spec::{Diagnostic, StreamSpec};
 use lifeboat_drill::scenario::load_unfinished;
 
 const BACKUP_SCRIPT: &str = r#"#!/bin/sh
 # Saves all streams to a new directory. Replace it with your own script.
 set -eu
-lifeboat backup account "$1"
-"#;
+lifeboat backup account "$1""#;
 const RESTORE_SCRIPT: &str = r#"#!/bin/sh
-# Restores the streams that do not exist. Replace it with your own script.
+# Restores the streams that are missing or empty. Stop the publishers first. Replace it with your own script.
 set -eu
-lifeboat restore account "$1" --if-exists skip
-"#;
+lifeboat restore account "$1" --replace-empty"#;
+const WITH_COPIES: &str = " --with-copies
+# CAUTION: --with-copies also sets healthy mirrors and sources of a lost stream back to the backup. Their newer messages are
+# then only in the directory that the command prints. Without the option, these copies can skip new messages.";
 
 /// A file for the directory of the drills.
 pub(crate) struct StarterFile {
@@ -24,10 +26,28 @@ pub(crate) struct StarterFile {
     pub(crate) text: String,
 }
 
-pub(super) fn scripts() -> [StarterFile; 2] {
-    [("backup.sh", BACKUP_SCRIPT), ("restore.sh", RESTORE_SCRIPT)].map(|(name, text)| StarterFile {
+/// `context` is the context that both scripts name.
+pub(super) fn scripts(streams: &[StreamSpec], context: Option<&str>) -> [StarterFile; 2] {
+    let login = context.map_or_else(String::new, |name| format!(" --context {}", quote(name)));
+    let is_single = |name: &String| {
+        streams
+            .iter()
+            .any(|stream| stream.name == *name && stream.replicas == 1)
+    };
+    let can_outlive_upstream = |copy: &StreamSpec| copy.source.upstreams().iter().any(is_single);
+    let copies = if streams.iter().any(can_outlive_upstream) {
+        WITH_COPIES
+    } else {
+        ""
+    };
+
+    let scripts = [
+        ("backup.sh", format!("{BACKUP_SCRIPT}{login}\n")),
+        ("restore.sh", format!("{RESTORE_SCRIPT}{login}{copies}\n")),
+    ];
+    scripts.map(|(name, text)| StarterFile {
         name: name.to_owned(),
-        text: text.to_owned(),
+        text,
     })
 }
 

@@ -1,9 +1,8 @@
 //! The steps and tables that the first drills share.
 
-use std::collections::BTreeSet;
-
 use toml::Value;
 
+use super::access::ScriptLogin;
 use crate::model::StreamSource;
 use crate::spec::StreamSpec;
 
@@ -21,11 +20,22 @@ pub(super) fn run() -> String {
     step("", "run = \"3s\"")
 }
 
-/// `prefix` is the start of the command.
-pub(super) fn back_up(prefix: &str) -> [String; 5] {
-    let exec = format!(
-        r#"exec = {{ command = '{prefix}./backup.sh "$LIFEBOAT_WORK/nightly"', backup = "nightly" }}"#
-    );
+/// `fields` say what the script does with the backup.
+fn run_script(script: &str, fields: &str, login: &ScriptLogin) -> String {
+    let field = |name: &str| format!(", user = {}", Value::from(name));
+    let (prefix, user) = match login {
+        ScriptLogin::DrillUser => ("", String::new()),
+        ScriptLogin::Environment(name) => ("", field(name)),
+        // With an exported NATS_USER, a script that forgets `export` would still change its user.
+        ScriptLogin::SelectedContext(name) => ("env -u NATS_USER ", field(name)),
+    };
+    format!(
+        r#"exec = {{ command = '{prefix}./{script} "$LIFEBOAT_WORK/nightly"', {fields}{user}, host_tools = "refuse" }}"#
+    )
+}
+
+pub(super) fn back_up(login: &ScriptLogin) -> [String; 5] {
+    let exec = run_script("backup.sh", r#"backup = "nightly""#, login);
     let comment = "What was acknowledged before this script began has to survive.";
     let stop = step(
         "The backup needs a backlog. An empty queue would not show that a runbook forgets it.",
@@ -40,20 +50,25 @@ pub(super) fn back_up(prefix: &str) -> [String; 5] {
     ]
 }
 
-pub(super) fn restore(prefix: &str) -> String {
-    let exec = format!(
-        r#"exec = {{ command = '{prefix}./restore.sh "$LIFEBOAT_WORK/nightly"', restores = "nightly", within = "5m" }}"#
+/// The steps from the return of the servers to the end.
+pub(super) fn recover(login: &ScriptLogin) -> [String; 4] {
+    let exec = run_script(
+        "restore.sh",
+        r#"restores = "nightly", within = "5m""#,
+        login,
     );
-    match prefix {
-        "" => step(
-            "kubectl and helm reach only the namespace of the drill.",
+    [
+        step(
+            "The service starts before the restore. Remove this step if your service creates no streams.",
+            "ensure_streams = {}",
+        ),
+        step(
+            "`host_tools` keeps docker, systemctl, kubectl and ssh away from your servers. With \"skip\", their calls succeed.",
             &exec,
         ),
-        _ => step(
-            "The variables keep kubectl and helm away from your cluster.",
-            &exec,
-        ),
-    }
+        step("", "start_workload = {}"),
+        run(),
+    ]
 }
 
 pub(super) fn lose(node: &str) -> String {
@@ -61,14 +76,18 @@ pub(super) fn lose(node: &str) -> String {
     step("Scripts find its name in $LIFEBOAT_NODE_VICTIM.", &kill)
 }
 
-pub(super) fn remove_peer() -> String {
+pub(super) fn replace_victim() -> String {
     step(
-        "Without this, the servers wait for the node and replace no replica.",
-        "peer_remove = { node = \"victim\" }",
+        "The server returns under its name, with an empty disk.",
+        "start = { node = \"victim\" }",
     )
 }
 
-pub(super) fn wait_for(stream: &StreamSpec) -> String {
+pub(super) fn wait_ready() -> String {
+    step("", "wait_ready = {}")
+}
+
+fn wait_for(stream: &StreamSpec) -> String {
     let name = Value::from(&*stream.name);
     step(
         "",
@@ -76,33 +95,17 @@ pub(super) fn wait_for(stream: &StreamSpec) -> String {
     )
 }
 
-pub(super) fn stop_publishers() -> String {
-    let comment = "Some servers create the lost streams again, empty. What they acknowledge would be deleted.";
-    step(comment, "stop_workload = { only = \"publishers\" }")
+pub(super) fn wait_for_replicated(streams: &[StreamSpec]) -> impl Iterator<Item = String> {
+    streams
+        .iter()
+        .filter(|stream| stream.replicas > 1)
+        .map(wait_for)
 }
 
-/// Deletes the `lost` ones of all streams, and their copies.
-pub(super) fn delete_streams<'a>(
-    streams: &'a [StreamSpec],
-    mut lost: BTreeSet<&'a String>,
-) -> Vec<String> {
-    for _ in streams {
-        let copies = streams.iter().filter(|one| {
-            one.source
-                .upstreams()
-                .iter()
-                .any(|name| lost.contains(name))
-        });
-        lost.extend(copies.map(|stream| &stream.name).collect::<Vec<_>>());
-    }
-    let mut comment =
-        "The lost streams keep their names, and their mirrors would be ahead of the backup.";
-    let deletions = lost
-        .into_iter()
-        .map(|name| format!("delete_stream = {{ stream = {} }}", Value::from(&**name)));
-    deletions
-        .map(|delete| step(std::mem::take(&mut comment), &delete))
-        .collect()
+pub(super) fn stop_publishers() -> String {
+    let comment =
+        "No script can stop the drill's publishers. In production, stop yours before the restore.";
+    step(comment, "stop_workload = { only = \"publishers\" }")
 }
 
 /// A step for each object bucket, because the workload puts no objects. `fields` follow the name of the bucket.

@@ -1,13 +1,14 @@
 //! The first drills for a Helm release.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use toml::Value;
 
+use super::access::ScriptLogin;
 use super::files::{StarterFile, read_streams, scripts};
 use super::parts::{
-    back_up, delete_streams, restore, run, step, stop_publishers, wait_for, workload_and_steps,
+    back_up, recover, run, step, stop_publishers, wait_for_replicated, wait_ready,
+    workload_and_steps,
 };
 use crate::spec::{Diagnostic, StreamSpec};
 
@@ -67,7 +68,7 @@ pub(crate) fn release_files(
         drills.lost_volumes(),
         next,
     ];
-    Ok(all.into_iter().chain(scripts()).collect())
+    Ok(all.into_iter().chain(scripts(&streams, None)).collect())
 }
 
 /// Names the user's streams, or else an example stream and `more`.
@@ -90,46 +91,23 @@ struct Drills<'a> {
     streams: &'a [StreamSpec],
 }
 
-fn wait_ready() -> String {
-    step("", "wait_ready = {}")
-}
-
-fn resume() -> [String; 3] {
-    [restore(""), step("", "start_workload = {}"), run()]
-}
-
 impl Drills<'_> {
-    fn wait_for_replicas(&self) -> Option<String> {
-        let stream = self.streams.iter().rev().max_by_key(|one| one.replicas);
-        stream.filter(|one| one.replicas > 1).map(wait_for)
-    }
-
     fn lost_pod(&self) -> StarterFile {
         let delete = step(
             "Scripts find its name in $LIFEBOAT_POD_VICTIM.",
             "delete_pod = { node = \"n1\", volume = true, as = \"victim\" }",
         );
-        let singles = BTreeSet::from_iter(
-            self.streams
-                .iter()
-                .filter(|one| one.replicas == 1)
-                .map(|one| &one.name),
-        );
-        if singles.is_empty() {
+        if self.streams.iter().all(|stream| stream.replicas > 1) {
             let steps = [run(), delete, wait_ready()]
                 .into_iter()
-                .chain(self.wait_for_replicas())
+                .chain(wait_for_replicated(self.streams))
                 .chain([run()]);
             let about = "A pod is lost with its volume. It returns empty, copies its replicas, and no message is lost.";
             return self.file(("lost-pod", "replica-repair", about), steps, "nothing");
         }
-        let mut steps = Vec::from(back_up(""));
+        let mut steps = Vec::from(back_up(&ScriptLogin::DrillUser));
         steps.extend([stop_publishers(), delete, wait_ready()]);
-        // A single server has forgotten its streams.
-        if self.release.pods > 1 {
-            steps.extend(delete_streams(self.streams, singles));
-        }
-        steps.extend(resume());
+        steps.extend(recover(&ScriptLogin::DrillUser));
         let about = "A pod is lost with its volume. The streams with one replica are restored from the backup.";
         self.file(("lost-pod", "restore-r1", about), steps, "after-backup")
     }
@@ -137,7 +115,7 @@ impl Drills<'_> {
     fn rollout(&self, (name, about): (&str, &str), change: String) -> StarterFile {
         let steps = [run(), change]
             .into_iter()
-            .chain(self.wait_for_replicas())
+            .chain(wait_for_replicated(self.streams))
             .chain([run()]);
         self.file((name, "replica-repair", about), steps, "nothing")
     }
@@ -166,10 +144,10 @@ impl Drills<'_> {
             "The pods return with empty volumes.",
             "delete_pod = { volume = true }",
         );
-        let steps = back_up("")
+        let steps = back_up(&ScriptLogin::DrillUser)
             .into_iter()
-            .chain([delete, wait_ready()])
-            .chain(resume());
+            .chain([stop_publishers(), delete, wait_ready()])
+            .chain(recover(&ScriptLogin::DrillUser));
         let about =
             "All pods are lost with their volumes. The account is restored from the backup.";
         self.file(

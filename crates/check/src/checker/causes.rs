@@ -11,7 +11,7 @@ use crate::model::TestResult;
 use lifeboat_archive::model::Retention;
 
 /// What a stream shows after it has lost messages.
-const LOSSES: [FindingKind; 5] = [
+pub(super) const LOSSES: [FindingKind; 5] = [
     FindingKind::LostPrefix,
     FindingKind::LostMiddle,
     FindingKind::LostSuffix,
@@ -19,7 +19,7 @@ const LOSSES: [FindingKind; 5] = [
     FindingKind::SequenceReused,
 ];
 /// What a consumer shows after it has lost its position.
-const JUMPS: [FindingKind; 2] = [FindingKind::Undelivered, FindingKind::Redelivered];
+pub(super) const JUMPS: [FindingKind; 2] = [FindingKind::Undelivered, FindingKind::Redelivered];
 
 enum Cause<'a> {
     NotSaved {
@@ -137,25 +137,36 @@ pub(super) fn put_first(model: &Model<'_>, report: &mut Draft) {
 
 fn omission(check: StreamCheck<'_>) -> Option<Cause<'_>> {
     let stream = check.stream.name;
-    let has_snapshot = |check: StreamCheck<'_>| check.stream.backups.contains_key(OBSERVED);
+    check
+        .is_left_out_of_restore()
+        .then_some(match is_left_out_of_backup(check) {
+            true => Cause::NotSaved { stream },
+            false => Cause::NotRestored { stream },
+        })
+}
+
+pub(super) fn has_snapshot(check: StreamCheck<'_>) -> bool {
+    check.stream.backups.contains_key(OBSERVED)
+}
+
+pub(super) fn is_left_out_of_backup(check: StreamCheck<'_>) -> bool {
     // A stream in memory can be saved without a snapshot.
-    let is_unsaved = !has_snapshot(check)
-        && !is_meant_for_memory(check)
-        && check.model.streams().any(has_snapshot);
-    check.is_left_out_of_restore().then_some(match is_unsaved {
-        true => Cause::NotSaved { stream },
-        false => Cause::NotRestored { stream },
-    })
+    !has_snapshot(check) && !is_meant_for_memory(check) && check.model.streams().any(has_snapshot)
+}
+
+/// Returns the step whose command has purged or deleted messages that are lost.
+pub(super) fn purging_step(check: StreamCheck<'_>) -> Option<usize> {
+    let oldest = check.messages_with(Fate::is_violation).next()?;
+    let mut removals = check.removals_by_scripts().into_iter();
+    check
+        .index
+        .step_at(removals.rfind(|event| oldest.sent_event < *event)?)
 }
 
 fn removal(check: StreamCheck<'_>) -> Option<Cause<'_>> {
     let stream = check.stream.name;
-    let oldest = check.messages_with(Fate::is_violation).next()?;
-    let purge = check
-        .removals_by_scripts()
-        .into_iter()
-        .rfind(|event| oldest.sent_event < *event);
-    if let Some(step) = purge.and_then(|event| check.index.step_at(event)) {
+    check.messages_with(Fate::is_violation).next()?;
+    if let Some(step) = purging_step(check) {
         return Some(Cause::Purged { stream, step });
     }
     let Some(Lookup::Exists(found)) = check.stream.account.found else {
@@ -197,6 +208,14 @@ fn is_in_memory(config: &Config) -> bool {
     config
         .get("storage")
         .is_some_and(|storage| storage == "memory")
+}
+
+pub(super) fn has_jump_of_app(check: StreamCheck<'_>) -> bool {
+    check
+        .state
+        .consumers
+        .values()
+        .any(|consumer| jump(check, consumer).is_some())
 }
 
 fn jump<'a>(check: StreamCheck<'_>, consumer: &Consumer<'a>) -> Option<Cause<'a>> {

@@ -43,7 +43,7 @@ impl fmt::Display for Part {
 
 #[derive(Debug)]
 pub(crate) struct DraftFinding {
-    /// The first part is named before the text. A finding about the whole drill has none.
+    /// The first part is named before the text, or all if they are streams. A finding about the whole drill has none.
     pub(crate) parts: Vec<Part>,
     pub(crate) kind: FindingKind,
     pub(crate) result: TestResult,
@@ -94,9 +94,13 @@ impl Draft {
         let findings = self.findings.into_iter().map(|finding| Finding {
             kind: finding.kind,
             result: finding.result,
-            text: match finding.parts.first() {
-                Some(part) => format!("{part}: {}", finding.text),
-                None => finding.text,
+            text: match &*finding.parts {
+                [Part::Stream(_), Part::Stream(_), ..] => {
+                    let names = Vec::from_iter(finding.parts.iter().filter_map(Part::stream));
+                    format!("streams {}: {}", names.join(", "), finding.text)
+                }
+                [part, ..] => format!("{part}: {}", finding.text),
+                [] => finding.text,
             },
         });
         CheckReport {
@@ -116,6 +120,14 @@ pub(crate) struct Subject<'r> {
 impl<'r> Subject<'r> {
     pub(crate) fn stream(report: &'r mut Draft, name: &str) -> Self {
         report.about(Part::Stream(name.to_owned()))
+    }
+
+    pub(crate) fn streams(report: &'r mut Draft, names: &[&str]) -> Self {
+        let parts = names.iter().map(|name| Part::Stream((*name).to_owned()));
+        Self {
+            report,
+            parts: parts.collect(),
+        }
     }
 
     /// Returns one of the consumers of a stream.

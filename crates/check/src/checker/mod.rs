@@ -15,6 +15,7 @@ mod index;
 mod metrics;
 mod record;
 mod rules;
+mod runbook;
 mod state;
 mod thinning;
 mod verdict;
@@ -34,7 +35,8 @@ pub use {
     checks::{consumer_violations, stream_changes},
     history_file::check_file,
     index::{HistoryIndex, Replica, StreamIndex},
-    metrics::{RecoveryMetrics, losses, recovery_span, waited_span, write_outage},
+    metrics::{RecoveryMetrics, count_consumed, losses, recovery_span, waited_span, write_outage},
+    runbook::RunbookFailure,
     state::{Model, Reason},
     verdict::{Checked, Details, judge},
 };

@@ -214,7 +214,7 @@ fn messages_of_other_clients_are_counted_and_compared_between_replicas() {
     };
     let (rules, events) = (rules(LossScope::Nothing, 2), end(unchanged));
     assert_eq!(check(&rules, &events).findings, []);
-    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events)));
+    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events))).0;
     assert_eq!(measured.foreign_messages, 4);
     let changes: [Change; 2] = [
         |stored| drop(stored.remove(3)),
@@ -233,7 +233,7 @@ fn recovery_point_is_the_age_of_the_oldest_message_that_the_fault_destroyed() {
     history.publish(7..=8).restore(3).publish(9..=9);
     let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
     assert_eq!(check(&rules, &events).metrics.lost, 5);
-    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events)));
+    let measured = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events))).0;
     assert_eq!(measured.destroyed_in_recovery, 2);
     // An event takes a microsecond: two more of message 4, eight of the next two, and two of the step.
     assert_eq!(measured.recovery_point_seconds, Some(12e-6));

@@ -18,6 +18,7 @@ use super::finding::{CheckReport, FindingKind};
 use super::index::HistoryIndex;
 use super::metrics::RecoveryMetrics;
 use super::rules::Rules;
+use super::runbook::{self, RunbookFailure};
 use super::state::{Model, StreamCheck};
 use super::{apps, causes, checks, coverage, delivery, metrics};
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
@@ -36,6 +37,8 @@ pub struct Details {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<DeliveryMetrics>,
     pub coverage: Vec<Coverage>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<RunbookFailure>,
 }
 
 impl Details {
@@ -59,6 +62,7 @@ pub fn judge(model: &Model<'_>) -> Checked {
     let mut report = Draft::default();
     check_steps(model.index.events, &mut report);
     check_scope(model, &mut report);
+    runbook::check_scope(model.index, &mut report);
     // Its findings name the mistakes of clients, so they precede others of their kind.
     let delivery = delivery::check(model, &mut report);
     checks::check(model, &mut report);
@@ -70,6 +74,7 @@ pub fn judge(model: &Model<'_>) -> Checked {
     ignore_lag(&model.index.not_awaited, &mut report.findings);
     let coverage = coverage::check(model, &mut report);
     report.sort();
+    let cause = runbook::find_failure(model, &report);
     causes::put_first(model, &mut report);
     (
         report.finish(),
@@ -78,6 +83,7 @@ pub fn judge(model: &Model<'_>) -> Checked {
             apps,
             delivery,
             coverage,
+            cause,
         },
     )
 }

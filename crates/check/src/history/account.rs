@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::command::CommandRecord;
 use super::outcome::PubAck;
 use super::service::ServiceFact;
 use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
@@ -167,6 +168,9 @@ pub enum AccountFact {
     /// A fact about the work of the applications.
     #[doc(hidden)]
     Service(ServiceFact),
+    /// The command of a step has ended.
+    #[doc(hidden)]
+    Command(Box<CommandRecord>),
 }
 
 /// A stream as the scenario declares it, changed by its steps and its expectations.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::command::Denial;
 use super::outcome::PublishOutcome;
 use lifeboat_archive::model::Digest;
 
@@ -91,6 +92,9 @@ pub enum AppEvent {
     /// It asked a server to reset a consumer, and the server did not refuse.
     #[doc(hidden)]
     ConsumerReset(AppReset),
+    /// Its user lacks a permission.
+    #[doc(hidden)]
+    Denied(Denial),
 }
 
 impl AppEvent {

@@ -4,6 +4,7 @@ mod account;
 mod app;
 mod bucket;
 mod client;
+mod command;
 mod disk;
 mod event;
 mod file;
@@ -43,5 +44,6 @@ pub use timed_event::TimedEvent;
 #[doc(hidden)]
 pub use {
     app::{AppReset, NO_RESPONDERS},
+    command::{Clue, CommandRecord, Denial},
     service::ServiceFact,
 };

@@ -80,7 +80,13 @@ impl Stage<'_> {
         recorded: &mut Option<Source>,
     ) -> Result<(), String> {
         let ConfiguredSetup { setup, notes } = &ConfiguredSetup::of(&self.scenario.setup)?;
-        notes.iter().for_each(|text| self.note(text.clone()));
+        for text in notes.iter().cloned() {
+            match self.on_hang == OnHang::Continue {
+                true => self.note(text),
+                // `drill run` prints them once for all its drills.
+                false => self.history.record(Event::Remark { text }),
+            }
+        }
         let upgrades = &self.scenario.effects.servers;
         let servers = Servers::find(setup, upgrades, settings.offline).await?;
         let nodes: usize = setup.clusters().map(|cluster| cluster.nodes).sum();
@@ -121,7 +127,7 @@ impl Stage<'_> {
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
         let has_other_clients =
-            self.on_hang == OnHang::Continue || !self.scenario.effects.commands.is_empty();
+            self.on_hang == OnHang::Continue || self.scenario.effects.runs_commands;
         let mut streams = match Box::pin(prepare_streams(&context)).await {
             Ok(()) => tokio::select! {
                 // It subscribes before the first step runs.

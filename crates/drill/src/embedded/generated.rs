@@ -963,6 +963,24 @@ impl RunningDrill {
         self.run_step("create_stream", options.0.text("stream", stream)).await
     }
 
+    /// Create the missing streams and consumers without their messages, as a service
+    /// does when it starts.
+    ///
+    /// Use it between a loss and a restore, which then finds empty streams in its way.
+    /// The lost messages still have to come back.
+    pub async fn ensure_streams(&mut self) -> Result {
+        self.run_step("ensure_streams", Fields::default()).await
+    }
+
+    /// Create the missing streams and consumers without their messages, as a service
+    /// does when it starts.
+    ///
+    /// Use it between a loss and a restore, which then finds empty streams in its way.
+    /// The lost messages still have to come back.
+    pub async fn ensure_streams_with(&mut self, options: EnsureStreamsOptions) -> Result {
+        self.run_step("ensure_streams", options.0).await
+    }
+
     /// Create a consumer, which does not exist before this step.
     ///
     /// The workload reads the consumer, unless the stream lists it as idle or external.
@@ -1513,6 +1531,18 @@ impl ExecOptions {
     /// The command has to exit with an error.
     pub fn fails(self, fails: bool) -> Self {
         Self(self.0.flag("fails", fails))
+    }
+
+    /// User of `config` or `credentials`, whose login the command gets [default: the
+    /// drill's own].
+    pub fn user(self, user: &str) -> Self {
+        Self(self.0.text("user", user))
+    }
+
+    /// What happens to calls of `docker`, `podman`, `systemctl`, `kubectl`, `helm`,
+    /// `ssh` and `sudo` [default: run]. One of "run", "refuse", "skip".
+    pub fn host_tools(self, host_tools: &str) -> Self {
+        Self(self.0.text("host_tools", host_tools))
     }
 }
 
@@ -2394,6 +2424,23 @@ impl CreateStreamOptions {
     }
 
     /// Time limit [default: 60s].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::ensure_streams_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct EnsureStreamsOptions(Fields);
+
+impl EnsureStreamsOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Time limit for each stream [default: 60s].
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }

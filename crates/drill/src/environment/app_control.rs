@@ -8,7 +8,7 @@ use lifeboat_wait::{Probe, until};
 use tokio::sync::oneshot;
 
 use super::apps::{App, proxy_login};
-use super::commands::RunningCommand;
+use super::commands::{Launch, RunningCommand};
 use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
 use crate::history::AppEvent;
@@ -50,7 +50,8 @@ impl DrillContext<'_> {
     }
 
     async fn bind_app(&self, spec: &AppSpec) -> Result<Arc<App>, String> {
-        let (login, authority) = proxy_login(spec, self.cluster(), &self.setup.directory)?;
+        let user = self.login_of(spec.user.as_deref())?;
+        let (login, authority) = proxy_login(spec, user, self.cluster(), &self.setup.directory)?;
         let authority = authority.map(|pem| self.artifacts.write_authority(&spec.name, &pem));
         let login = (
             login,
@@ -79,7 +80,12 @@ impl DrillContext<'_> {
         let authority = app.authority.iter();
         let paths = Vec::from_iter(authority.map(|path| (String::from("NATS_CA"), path.clone())));
         let label = format!("app-{name}");
-        let command = self.start_command(&label, &spec.command, &app.urls(), &paths)?;
+        let command = self.start_command(&Launch {
+            label: &label,
+            command: &spec.command_spec(),
+            addresses: &self.addresses_of_app(app.urls()),
+            paths: &paths,
+        })?;
         app.record(AppEvent::Started(spec.roles));
         app.supervise(|stopped, record| supervise(command, stopped, record));
         let connected = until(spec.within, || async {

@@ -13,6 +13,7 @@ use semver::Version;
 use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
+use super::entrance::Entrance;
 use super::release::Release;
 use super::server_config::{FIRST_DOMAIN, configured};
 use super::settings::DrillSettings;
@@ -27,6 +28,8 @@ pub(crate) struct Clusters {
     servers: Servers,
     /// On Kubernetes, it runs the servers of the first cluster.
     release: Option<Rc<Release>>,
+    /// Not set on Kubernetes and in operator mode, where commands connect to the nodes directly.
+    pub(crate) entrance: Option<Entrance>,
 }
 
 /// Server binaries of the versions that a scenario names.
@@ -111,6 +114,9 @@ impl Clusters {
             has_failed_over: AtomicBool::new(false),
             servers,
             release: None,
+            entrance: (!setup.cluster.has_operator)
+                .then(|| Entrance::new(&setup.access))
+                .transpose()?,
         })
     }
 
@@ -125,6 +131,7 @@ impl Clusters {
                 offline: true,
             },
             release: Some(release),
+            entrance: None,
         }
     }
 
@@ -242,6 +249,7 @@ fn builder(
     };
     let mut builder = configured(setup, spec)
         .map_err(|error| error.to_string())?
+        .extra_users(setup.access.stand_ins().cloned().collect())
         .node_prefix(spec.node_prefix)
         .runtime(settings.runtime)
         .require(spec.requires.iter().copied());

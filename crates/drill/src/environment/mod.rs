@@ -1,5 +1,6 @@
 //! What the steps of a drill act on: clusters, clients, workload, and the history that records everything.
 
+mod access_files;
 mod accounts;
 mod app_control;
 mod apps;
@@ -16,6 +17,7 @@ mod consumption;
 mod context;
 #[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]
 mod continuous_backup;
+mod entrance;
 mod faults;
 mod initial_data;
 mod intent;
@@ -37,6 +39,7 @@ mod stream_creation;
 mod stream_update;
 mod workload;
 
+pub use access_files::check_access;
 pub(crate) use apps::{Aim, App, Declarations, Effect, Guests};
 pub(crate) use artifacts::Artifacts;
 pub use artifacts::ArtifactsError;
@@ -44,8 +47,8 @@ pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub use clusters::find_server;
 pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, Servers, upstream_in_first_cluster};
-pub(crate) use commands::RunningCommand;
 pub use commands::{CliContext, DrillServers, write_contexts};
+pub(crate) use commands::{Launch, RunningCommand};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 
@@ -68,7 +71,7 @@ pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, sto
 pub use settings::DrillSettings;
 pub(crate) use state::NamedBackup;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
-pub(crate) use stream_creation::{create_stream, create_streams};
+pub(crate) use stream_creation::{create_if_missing, create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{

@@ -3,9 +3,12 @@
 //! The values of the used settings are part of the drill's digest, so a matrix does not mix runs with different limits. The
 //! file is read once, when a command starts; reports and merges do not need it. Its store limits also apply with `disk`.
 
+use std::sync::Arc;
+
 use lifeboat_archive::StoreKeys;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
+use super::access_files::read_access;
 use crate::model::ConfigUsage;
 use crate::spec::{ClusterSpec, Setup, StreamSpec, import_prefixes};
 
@@ -127,6 +130,7 @@ impl ConfiguredSetup {
             let lines = ConfigUsage::new(&file.path, &usage).lines().into_iter();
             notes.extend(lines.map(|line| format!("{prefix}{line}")));
         }
+        setup.access = Arc::new(read_access(original)?);
         Ok(Self { setup, notes })
     }
 }

@@ -98,6 +98,36 @@ pub(crate) async fn create_stream(
     Ok(())
 }
 
+/// Creates a lost stream and its consumers as another client would. The intended account does not change.
+pub(crate) async fn create_if_missing(
+    context: &DrillContext<'_>,
+    connection: &Connection,
+    stream: &StreamSpec,
+    within: Duration,
+) -> Result<(), String> {
+    let name = &stream.name;
+    let consumers = stream
+        .all_consumers()
+        .filter_map(|consumer| Some((consumer, context.intent.lock().consumer(name, consumer)?)));
+    let consumers = Vec::from_iter(consumers.filter(|(_, intent)| !intent.is_deleted));
+    let create = || async {
+        if connection.stream_config(name).await?.is_none() {
+            try_put_stream(connection, stream, context.setup.cluster.nodes).await?;
+        }
+        for (consumer, intent) in &consumers {
+            if connection.consumer_config(name, consumer).await?.is_none() {
+                connection
+                    .create_consumer(name, &json!(intent.requested))
+                    .await?;
+            }
+        }
+        Ok(())
+    };
+    repeat(within, create, is_invalid_stream)
+        .await
+        .map_err(|error| format!("stream {name} was not created: {error}"))
+}
+
 /// Creates a stream in a cluster with that many nodes. Returns its configuration with the defaults of the server.
 async fn put_stream(
     connection: &Connection,

@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::upgrade::Upgraded;
 use crate::spec::{
-    AppTable, At, ClusterTable, ContextTarget, Definitions, Effects, ExpectTable, Expectations,
+    AppTable, At, ClusterTable, ContextEntry, Definitions, Effects, ExpectTable, Expectations,
     MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamSpec, StreamTable,
     WorkloadTable, resolve_contexts, resolve_streams,
 };
@@ -42,9 +42,9 @@ pub(super) struct File {
     /// See [`LabKnowledge::client_streams`].
     #[serde(skip)]
     client_streams: Vec<StreamSpec>,
-    /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system" }`
+    /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system", dr = { user = "restore" } }`
     #[serde(default)]
-    contexts: BTreeMap<At<String>, ContextTarget>,
+    contexts: BTreeMap<At<String>, ContextEntry>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -103,12 +103,6 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// The shell commands of its steps.
-    #[doc(hidden)]
-    pub fn commands(&self) -> &[String] {
-        &self.effects.commands
-    }
-
     /// The number of nodes that its steps add.
     #[doc(hidden)]
     pub fn added_nodes(&self) -> usize {
@@ -251,7 +245,10 @@ impl File {
             .operator
             .as_ref()
             .filter(|_| cluster.has_operator)
-            && let Some(feature) = first_of(&[("[recovery_cluster]", recovery.is_some())])
+            && let Some(feature) = first_of(&[
+                ("[recovery_cluster]", recovery.is_some()),
+                ("`tls` or `credentials`", cluster.access.is_set()),
+            ])
         {
             return Err(operator.error(format!(
                 "{feature} does not work in operator mode: remove one of them"
@@ -297,7 +294,12 @@ impl File {
         }
         let recovery = self.recovery_cluster.as_ref();
         let mut recovery = recovery.map(|table| table.resolve_recovery()).transpose()?;
-        if let Some(recovery) = &mut recovery {
+        if let Some((recovery, table)) = recovery.as_mut().zip(self.recovery_cluster.as_ref()) {
+            if recovery.access.is_set() {
+                return Err(table.error(
+                    "`tls` and `credentials` apply to both clusters: move them to [cluster]",
+                ));
+            }
             recovery.other_accounts.clone_from(&cluster.other_accounts);
         }
         let replicas = match &self.expect.replicas {
@@ -311,16 +313,24 @@ impl File {
             (&cluster, recovery.as_ref()),
             replicas,
         )?;
+        let contexts = resolve_contexts(&self.contexts, recovery.is_some())?;
+        let apps = AppTable::resolve_all(&self.app, &cluster.access)?;
         Ok(Setup {
             expected_replicas: replicas,
             checks_delivery: self.expect.delivery.is_some(),
             workload: self.workload.resolve(&streams)?,
             cluster,
-            contexts: resolve_contexts(&self.contexts, recovery.is_some())?,
+            contexts: contexts
+                .iter()
+                .map(|(name, table)| (name.clone(), table.target))
+                .collect(),
+            context_tables: contexts,
+            step_commands: Vec::new(),
+            access: Arc::default(),
             recovery_cluster: recovery,
             streams,
             definitions: self.defined.clone(),
-            apps: AppTable::resolve_all(&self.app)?,
+            apps,
             directory,
         })
     }

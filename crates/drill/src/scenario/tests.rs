@@ -238,10 +238,7 @@ fn wrong_clusters_are_rejected() {
             "x.toml:6:21: the cluster has only 3 nodes",
         ),
         ("[cluster]\ntags = [[\"\"]]", "a tag is empty"),
-        (
-            "[cluster]\nserver = \"2.12.8\"",
-            "x.toml:6:10: `--server-version` sets",
-        ),
+        ("[recovery_cluster]\ntls = true", "move them to [cluster]"),
         (
             "[cluster]\nnode_servers = { n4 = \"2.12.8\" }",
             "unknown node `n4`; expected one of n1",

@@ -6,6 +6,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::at::{At, Result, check_name};
+use super::cluster::AccessSpec;
+use super::command::{CommandSpec, HostTools};
 use super::values::Within;
 use crate::history::Roles;
 
@@ -20,6 +22,8 @@ pub(crate) struct AppTable {
     /// Shell command, run in the directory of the scenario; it has to connect to `$NATS_URL`
     #[schemars(title = "text")]
     command: At<String>,
+    /// User of `config` or `credentials`, whose permissions apply [default: the drill's own]
+    user: Option<String>,
     /// Whether it has to publish after the last step [default: if it did before]
     publishes: Option<bool>,
     /// Whether it has to consume after the last step [default: if it did before]
@@ -27,7 +31,7 @@ pub(crate) struct AppTable {
     /// Time limit to connect after a start, and to work again after the last step [default: 60s]
     #[serde(default)]
     within: Within,
-    /// Require TLS, with a new certificate whose CA is in `$NATS_CA` [default: if another field for TLS is set]
+    /// Require TLS, with a new certificate whose CA is in `$NATS_CA` [default: if another field for TLS is set, or `tls` of the cluster]
     tls: Option<At<bool>>,
     /// PEM file with a server certificate that the application trusts, instead of a new one
     #[schemars(title = "path")]
@@ -56,6 +60,7 @@ pub struct AppSpec {
     pub name: String,
     /// Empty for a client of a test or a lab.
     pub command: String,
+    pub(crate) user: Option<String>,
     pub(crate) roles: Roles,
     pub(crate) within: Duration,
     pub(crate) tls: Option<AppTls>,
@@ -74,10 +79,19 @@ impl AppSpec {
         Self {
             name: name.to_owned(),
             command: String::new(),
+            user: None,
             roles,
             within: *Within::default(),
             tls: None,
             allows_other_users: false,
+        }
+    }
+
+    pub(crate) fn command_spec(&self) -> CommandSpec {
+        CommandSpec {
+            text: self.command.clone(),
+            user: self.user.clone(),
+            host_tools: HostTools::Run,
         }
     }
 
@@ -99,7 +113,7 @@ impl AppSpec {
 }
 
 impl AppTable {
-    pub(crate) fn resolve_all(tables: &[Self]) -> Result<Vec<AppSpec>> {
+    pub(crate) fn resolve_all(tables: &[Self], access: &AccessSpec) -> Result<Vec<AppSpec>> {
         let mut apps: Vec<AppSpec> = Vec::new();
         for table in tables {
             let (name, command) = (&table.name, &table.command);
@@ -111,9 +125,10 @@ impl AppTable {
             let app = AppSpec {
                 name: (**name).clone(),
                 command: (**command).clone(),
+                user: table.user.clone(),
                 roles,
                 within: *table.within,
-                tls: table.resolve_tls()?,
+                tls: table.resolve_tls(access)?,
                 allows_other_users: table.allow_other_users,
             };
             app.check_among(apps.iter())
@@ -123,7 +138,7 @@ impl AppTable {
         Ok(apps)
     }
 
-    fn resolve_tls(&self) -> Result<Option<AppTls>> {
+    fn resolve_tls(&self, access: &AccessSpec) -> Result<Option<AppTls>> {
         let files = match (&self.tls_certificate, &self.tls_key) {
             (Some(certificate), Some(key)) => Some(((**certificate).clone(), (**key).clone())),
             (Some(one), None) | (None, Some(one)) => {
@@ -137,7 +152,7 @@ impl AppTable {
                 Err(tls.error("the other fields for TLS need it: remove them, or `tls = false`"))
             }
             tls => {
-                let is_set = is_implied || tls.as_deref() == Some(&true);
+                let is_set = is_implied || tls.as_deref().copied().or(access.tls) == Some(true);
                 Ok(is_set.then_some(AppTls { files, is_first }))
             }
         }

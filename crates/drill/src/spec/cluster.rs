@@ -30,14 +30,22 @@ pub(crate) struct ClusterTable {
     /// Regions and their numbers of nodes, instead of `nodes`: clusters that gateways connect. Their nodes, at most 15 together, are called `REGION-1`, `REGION-2` and so on
     #[serde(default)]
     regions: BTreeMap<At<String>, At<u64>>,
-    /// Server version of a recovery cluster; `--server-version` sets that of the first one
+    /// Server version. For the first cluster, only `drill run` uses it, and `--server-version` takes precedence
     server: Option<At<ServerVersion>>,
     /// Server versions of single nodes, by node name
     #[serde(default)]
     node_servers: BTreeMap<At<String>, ServerVersion>,
-    /// Your nats-server configuration file, from which the servers get limits and timing. Other fields take precedence
+    /// Your nats-server configuration file, from which the servers get limits, timing, users and TLS. Other fields take precedence
     #[schemars(title = "path")]
     config: Option<String>,
+    /// Credentials files of your users, whose permissions apply. Each user has the name of its file, without the extension
+    #[serde(default)]
+    credentials: Vec<String>,
+    /// Require TLS, with new certificates [default: for the commands of steps, if `config` requires it]
+    tls: Option<bool>,
+    /// Require the options for TLS from a command that passes its own login, because your environment supplies none
+    #[serde(default)]
+    explicit_tls: bool,
     /// Account of the streams that name no other [default: APP]
     account: Option<At<String>>,
     /// Run in operator mode: accounts are JWTs, which each node keeps in a resolver on its disk
@@ -59,8 +67,26 @@ pub(crate) struct ClusterTable {
     unique_tag: Option<At<String>>,
 }
 
+/// What a scenario adds to the users and the TLS of its server configuration.
+#[derive(Debug, Clone)]
+pub(crate) struct AccessSpec {
+    pub(crate) credentials: Vec<String>,
+    pub(crate) tls: Option<bool>,
+    pub(crate) needs_tls_options: bool,
+}
+
+impl AccessSpec {
+    pub(crate) fn is_set(&self) -> bool {
+        !self.credentials.is_empty() || self.tls == Some(true)
+    }
+}
+
 #[derive(Debug, Clone)]
 pub struct ClusterSpec {
+    pub(crate) access: AccessSpec,
+    /// The server version of `drill run`, unless an option selects one.
+    #[doc(hidden)]
+    pub default_server: Option<Version>,
     pub nodes: usize,
     /// The regions and their numbers of nodes. Most clusters have none.
     pub regions: Vec<(String, usize)>,
@@ -93,11 +119,9 @@ pub struct ClusterSpec {
 
 impl ClusterTable {
     pub(crate) fn resolve(&self) -> Result<ClusterSpec> {
-        if let Some(server) = &self.server {
-            let message = "`--server-version` sets the server version of a drill; use `node_servers` for single nodes";
-            return Err(server.error(message));
-        }
-        self.resolve_with(PREFIX)
+        let mut spec = self.resolve_with(PREFIX)?;
+        spec.default_server = spec.server.take();
+        Ok(spec)
     }
 
     /// Like [`Self::resolve`], for the pods of a release.
@@ -105,7 +129,10 @@ impl ClusterTable {
         let fields = [
             ("regions", !self.regions.is_empty()),
             ("node_servers", !self.node_servers.is_empty()),
+            ("server", self.server.is_some()),
             ("config", self.config.is_some()),
+            ("credentials", !self.credentials.is_empty()),
+            ("tls", self.tls.is_some()),
             ("operator", self.operator.is_some()),
             ("sync_interval", self.sync_interval.is_some()),
             ("disk", self.disk.is_some()),
@@ -147,6 +174,12 @@ impl ClusterTable {
             account.check_name("account name")?;
         }
         let mut spec = ClusterSpec {
+            access: AccessSpec {
+                credentials: self.credentials.clone(),
+                tls: self.tls,
+                needs_tls_options: self.explicit_tls,
+            },
+            default_server: None,
             nodes: usize::try_from(nodes).unwrap_or(usize::MAX),
             regions,
             node_prefix,

@@ -8,10 +8,11 @@ use serde::Deserialize;
 use super::at::{At, Result};
 
 /// The cluster and the account of a context.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ContextTarget {
     /// The account of the streams.
+    #[default]
     Streams,
     /// The system account.
     System,
@@ -31,20 +32,56 @@ impl ContextTarget {
     }
 }
 
+/// A context with a user of production.
+#[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ContextTable {
+    /// User of `config` or `credentials`, whose permissions apply [default: the drill's own]
+    pub(crate) user: Option<String>,
+    /// Cluster, and account unless `user` is set [default: streams]
+    #[serde(default)]
+    pub(crate) target: ContextTarget,
+    /// Prefix of its reply subjects [default: `_INBOX`]
+    pub(crate) inbox_prefix: Option<String>,
+}
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected \"streams\", \"system\", \"recovery-streams\", \"recovery-system\" or { user = \"NAME\" }"
+)]
+pub(crate) enum ContextEntry {
+    Target(ContextTarget),
+    Table(ContextTable),
+}
+
+impl ContextEntry {
+    fn table(&self) -> ContextTable {
+        match self {
+            Self::Target(target) => ContextTable {
+                target: *target,
+                ..ContextTable::default()
+            },
+            Self::Table(table) => table.clone(),
+        }
+    }
+}
+
 pub(crate) fn resolve_contexts(
-    contexts: &BTreeMap<At<String>, ContextTarget>,
+    contexts: &BTreeMap<At<String>, ContextEntry>,
     has_recovery_cluster: bool,
-) -> Result<BTreeMap<String, ContextTarget>> {
-    let resolve = |(name, target): (&At<String>, &ContextTarget)| {
+) -> Result<BTreeMap<String, ContextTable>> {
+    let resolve = |(name, entry): (&At<String>, &ContextEntry)| {
+        let table = entry.table();
         // It becomes the name of a file.
         if name.is_empty() || name.contains(['/', '\\', '\0']) || name.contains("..") {
             let message = "the name of a context must not be empty, or contain `/`, `\\` or `..`";
             return Err(name.error(message));
         }
-        if target.is_recovery() && !has_recovery_cluster {
+        if table.target.is_recovery() && !has_recovery_cluster {
             return Err(name.error("this context needs a [recovery_cluster]"));
         }
-        Ok(((**name).clone(), *target))
+        Ok(((**name).clone(), table))
     };
     contexts.iter().map(resolve).collect()
 }

@@ -185,7 +185,7 @@ impl ExpectTable {
         let needs = match lost {
             LossScope::BeforeFault if !effects.injects_faults => "injects a fault",
             // The advisories of the servers show whether a command restores.
-            LossScope::AfterBackup if !effects.restores && effects.commands.is_empty() => {
+            LossScope::AfterBackup if !effects.restores && !effects.runs_commands => {
                 "restores a backup"
             }
             LossScope::AfterCopy if !effects.rolls_back => "rolls back a disk",

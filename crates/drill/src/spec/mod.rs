@@ -6,6 +6,7 @@ mod at;
 mod client_fault;
 mod cluster;
 mod cluster_plan;
+mod command;
 mod config_file;
 mod contexts;
 mod definitions;
@@ -29,10 +30,11 @@ pub(crate) use client_fault::MessageKind;
 pub use client_fault::{FAULTS, Fault};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
+pub use command::{CommandSpec, HostTools};
 pub use stream::StreamSpec;
 pub use workload::PublishMode;
 
-pub(crate) use contexts::{ContextTarget, resolve_contexts};
+pub(crate) use contexts::{ContextEntry, ContextTable, ContextTarget, resolve_contexts};
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
@@ -58,6 +60,8 @@ use std::sync::Arc;
 
 use lifeboat_harness::MAX_NODES;
 
+use crate::access::Access;
+
 /// What a drill runs on: its clusters, streams and workload.
 #[derive(Debug, Clone)]
 pub struct Setup {
@@ -77,6 +81,11 @@ pub struct Setup {
     pub directory: PathBuf,
     /// The contexts of commands, by name.
     pub contexts: BTreeMap<String, ContextTarget>,
+    /// The same contexts, with all their settings.
+    pub(crate) context_tables: BTreeMap<String, ContextTable>,
+    pub(crate) step_commands: Vec<CommandSpec>,
+    /// The users and the TLS of production. It is empty until the files of the cluster are read.
+    pub(crate) access: Arc<Access>,
 }
 
 impl Setup {
@@ -93,6 +102,16 @@ impl Setup {
             StreamSpec::out_of_scope(stream).into_iter().chain(workers)
         });
         missing.chain(of_streams).collect()
+    }
+
+    /// The commands of the steps and the applications.
+    #[doc(hidden)]
+    pub fn commands(&self) -> Vec<CommandSpec> {
+        self.step_commands
+            .iter()
+            .cloned()
+            .chain(self.apps.iter().map(AppSpec::command_spec))
+            .collect()
     }
 
     /// Whether a cluster has a server configuration of the user.

@@ -33,8 +33,7 @@ use lifeboat_archive::model::did_you_mean;
 pub(crate) struct Effects {
     pub injects_faults: bool,
     pub restores: bool,
-    /// The shell commands of the steps.
-    pub commands: Vec<String>,
+    pub runs_commands: bool,
     pub needs_repository: bool,
     pub rolls_back: bool,
     pub cuts_power: bool,

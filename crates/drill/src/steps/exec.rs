@@ -5,9 +5,11 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
-use crate::environment::RunningCommand;
+use crate::environment::{Launch, RunningCommand};
+use crate::history::{AccountFact, Clue, CommandRecord};
+use crate::spec::{CommandSpec, HostTools};
 
-/// The start of a command that hides the user's cluster. Without a kubeconfig, the tools use the cluster of their pod.
+/// The start of the commands that earlier releases have generated. It hides the user's Kubernetes cluster.
 #[doc(hidden)]
 pub const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
 /// How long a command may take to exit after SIGTERM.
@@ -16,6 +18,8 @@ const GRACE: Duration = Duration::from_secs(5);
 const ROLLOUT_WITHIN: Duration = Duration::from_mins(10);
 /// The lines of the output that the finding of a failed command shows.
 const SHOWN_LINES: usize = 3;
+/// The lines of the output that the cause of a failed drill shows.
+const KEPT_LINES: usize = 5;
 
 /// Run a shell command, such as a script of a runbook
 ///
@@ -38,19 +42,22 @@ pub struct Exec {
     /// The command has to exit with an error
     #[serde(default)]
     fails: bool,
+    /// User of `config` or `credentials`, whose login the command gets [default: the drill's own]
+    user: Option<String>,
+    /// What happens to calls of `docker`, `podman`, `systemctl`, `kubectl`, `helm`, `ssh` and `sudo` [default: run]
+    #[serde(default)]
+    host_tools: HostTools,
 }
 
 impl fmt::Display for Exec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let command = self.command.trim().trim_start_matches(NO_KUBERNETES);
-        let lines: Vec<_> = command.trim().lines().map(str::trim).collect();
-        write!(f, "run `{}`", lines.join(" ⏎ "))
+        write!(f, "run `{}`", self.on_one_line())
     }
 }
 
 impl Action for Exec {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        scope.effects.commands.push((*self.command).clone());
+        scope.add_command(self.spec());
         if self.command.trim().is_empty() || self.command.contains('\0') {
             return Err(self.command.error("expected a shell command"));
         }
@@ -72,12 +79,7 @@ impl Action for Exec {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        let mut nodes = context.cluster().reachable();
-        nodes.retain(|node| matches!(node.is_removed(), Ok(false)));
-        let mut urls: Vec<_> = nodes.iter().flat_map(Node::client_url).collect();
-        if urls.is_empty() {
-            urls = context.cluster().client_urls();
-        }
+        let addresses = context.addresses_of_step().await?;
         let stores = match &self.store {
             Some(nodes) => context.lend_stores(nodes).await?,
             None => Vec::new(),
@@ -87,7 +89,13 @@ impl Action for Exec {
         let restores = self.restores.as_ref().map(|name| name.as_str());
         let began_us = context.begin_command(restores.is_some()).await;
         let run = async {
-            let ended = match context.start_command(&label, &self.command, &urls, &paths) {
+            let launch = Launch {
+                label: &label,
+                command: &self.spec(),
+                addresses: &addresses,
+                paths: &paths,
+            };
+            let ended = match context.start_command(&launch) {
                 Ok(command) => self.finish(context, &label, command).await,
                 Err(error) => Err(error),
             };
@@ -115,6 +123,19 @@ impl Exec {
         self.restores.is_some()
     }
 
+    fn spec(&self) -> CommandSpec {
+        CommandSpec {
+            text: (*self.command).clone(),
+            user: self.user.clone(),
+            host_tools: self.host_tools,
+        }
+    }
+
+    fn on_one_line(&self) -> String {
+        let command = self.command.trim().trim_start_matches(NO_KUBERNETES);
+        Vec::from_iter(command.trim().lines().map(str::trim)).join(" ⏎ ")
+    }
+
     /// Waits for the command, and records its output.
     async fn finish(
         &self,
@@ -128,25 +149,76 @@ impl Exec {
         };
         let within = self.within.map_or(default, |within| *within);
         let exit = timeout(within, command.wait()).await;
+        let mut clues = command.clues();
         let mut lines = command.end(GRACE).await;
+        if let Some(entrance) = &context.clusters.entrance {
+            clues.append(&mut entrance.take_clues());
+        }
         lines.retain(|line| !line.is_empty());
         for line in &lines {
             context.note(format!("│ {line}"));
         }
-        let problem = match exit {
-            Ok(Ok(status)) if status.success() != self.fails => return Ok(()),
-            Ok(Ok(_)) if self.fails => String::from("it exited with 0, but has to fail"),
-            Ok(Ok(status)) => match status.code() {
-                Some(code) => format!("it exited with {code}"),
-                None => format!("it ended with {status}"),
-            },
+
+        let failure = match exit {
+            Ok(Ok(status)) if status.success() != self.fails => None,
+            Ok(Ok(_)) if self.fails => Some(String::from("exited with 0, but has to fail")),
+            Ok(Ok(status)) => Some(match status.code() {
+                Some(code) => format!("exited with {code}"),
+                None => format!("ended with {status}"),
+            }),
             Ok(Err(error)) => return Err(not_run(error)),
-            Err(_) => format!("it did not end within {within:?}"),
+            Err(_) => Some(format!("did not end within {within:?}")),
         };
-        let last = lines[lines.len().saturating_sub(SHOWN_LINES)..].join(" ⏎ ");
-        Err(failed(match last.is_empty() {
-            true => format!("{problem}, without output"),
-            false => format!("{problem}: {last} (see commands/{label}.log)"),
-        }))
+        let record = CommandRecord {
+            command: self.on_one_line(),
+            backup: self.backup.as_deref().cloned(),
+            restores: self.restores.as_deref().cloned(),
+            failure,
+            last_lines: last_of(&lines, KEPT_LINES).to_vec(),
+            log: format!("commands/{label}.log"),
+            clues,
+        };
+        let outcome = self.outcome(&record);
+        context.record(Event::Account {
+            fact: AccountFact::Command(Box::new(record)),
+        });
+        outcome
     }
+
+    fn outcome(&self, record: &CommandRecord) -> Outcome {
+        let output = match last_of(&record.last_lines, SHOWN_LINES) {
+            [] => String::from(", without output"),
+            lines => format!(": {} (see {})", lines.join(" ⏎ "), record.log),
+        };
+        match (self.find_hindrance(record), &record.failure) {
+            (Some(hindrance), _) => Err(not_run(format!("{hindrance}. It ended{output}"))),
+            (None, Some(failure)) => Err(failed(format!("it {failure}{output}"))),
+            (None, None) => Ok(()),
+        }
+    }
+
+    /// Describes how the drill has kept a command from its work. Such a command can still work in production.
+    fn find_hindrance(&self, record: &CommandRecord) -> Option<String> {
+        let is_idle = record.clues.contains(&Clue::NeverConnected);
+        let needs_servers = (self.backup.is_some() || self.restores()) && self.store.is_none();
+        if record.failure.is_none() && !(is_idle && needs_servers) {
+            return None;
+        }
+        record.clues.iter().find_map(|clue| match (clue, self.host_tools) {
+            (Clue::OtherServer, _) => Some(String::from(
+                "it names servers outside of the drill; let it prefer the drill's address, as in `${NATS_URL:-tls://prod:4222}`",
+            )),
+            (Clue::HiddenTool { name }, HostTools::Refuse) => Some(format!(
+                "it calls `{name}`, which would reach your own servers; set `host_tools = \"skip\"` to leave such calls out"
+            )),
+            (Clue::HiddenTool { name }, HostTools::Skip) if is_idle => Some(format!(
+                "it never connected, and can depend on the skipped `{name}`; move its NATS commands into a script of their own"
+            )),
+            _ => None,
+        })
+    }
+}
+
+fn last_of(lines: &[String], count: usize) -> &[String] {
+    &lines[lines.len().saturating_sub(count)..]
 }

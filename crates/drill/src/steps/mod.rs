@@ -233,6 +233,7 @@ registry! {
     fail_back::FailBack,
     update::Update,
     create_stream::CreateStream,
+    ensure_streams::EnsureStreams,
     create_consumer::CreateConsumer,
     update_consumer::UpdateConsumer,
     delete_consumer::DeleteConsumer,

@@ -13,7 +13,8 @@ pub use restore_test::{
     recovery_time, remarks, restore_test_headline, restore_test_table, restore_test_text,
 };
 pub use runs::{
-    KUBERNETES, counts, headline, port_forward_note, results_text, runs_table, runs_text,
+    KUBERNETES, counts, finding_label, headline, port_forward_note, results_text, runs_table,
+    runs_text,
 };
 
 use comfy_table::presets::NOTHING;

@@ -155,6 +155,14 @@ fn result(run: &RunRecord) -> String {
     }
 }
 
+/// A finding that passes only mentions something.
+pub fn finding_label(result: TestResult) -> &'static str {
+    match result {
+        TestResult::Pass => "note",
+        TestResult::Fail | TestResult::Inconclusive => result.name(),
+    }
+}
+
 /// Returns the known failure and the findings of a run.
 fn findings(run: &RunRecord) -> Option<String> {
     let mut findings = Vec::from_iter(&run.report.findings);
@@ -168,8 +176,22 @@ fn findings(run: &RunRecord) -> Option<String> {
     let mut lines = vec![format!("{} on {}:", run.scenario, run.server)];
     lines.extend(known.map(|because| format!("  known failure: {because}")));
     lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
+    if let Some(cause) = Details::read(&run.artifacts).cause {
+        lines.push(format!("  cause: {}", cause.headline()));
+        lines.extend(cause.evidence().iter().map(|line| format!("    {line}")));
+        lines.push(format!(
+            "    output: {}",
+            run.artifacts.join(&cause.log).display()
+        ));
+        lines.push(format!(
+            "\n{} on {}: consequences",
+            run.scenario, run.server
+        ));
+    }
     let shown = findings.iter().take(MAX_FINDINGS);
-    lines.extend(shown.map(|finding| format!("  {}: {}", finding.result, finding.text)));
+    lines.extend(
+        shown.map(|finding| format!("  {}: {}", finding_label(finding.result), finding.text)),
+    );
     if findings.len() > MAX_FINDINGS {
         lines.push(format!(
             "  … and {} more, which the HTML report lists",

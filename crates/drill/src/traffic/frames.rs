@@ -18,6 +18,10 @@ pub(crate) enum Frame<'a> {
     Unsubscribe(&'a [u8]),
     /// `PONG` or `+OK`.
     Confirmation,
+    /// `CONNECT`, with its JSON.
+    Connect(&'a [u8]),
+    /// `-ERR`, with its text.
+    Error(&'a [u8]),
     Other,
 }
 
@@ -133,7 +137,11 @@ fn parse(bytes: &[u8]) -> Result<Parsed<'_>, FrameError> {
             (Some(subscription), None) => Frame::Unsubscribe(subscription),
             _ => Frame::Other,
         }
-    } else if ["PING", "SUB", "CONNECT", "-ERR"].into_iter().any(is) {
+    } else if is("CONNECT") {
+        Frame::Connect(arguments)
+    } else if is("-ERR") {
+        Frame::Error(arguments)
+    } else if is("PING") || is("SUB") {
         Frame::Other
     } else {
         return Err("it is not the NATS client protocol without TLS");

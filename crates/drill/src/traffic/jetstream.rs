@@ -5,8 +5,8 @@ use serde_json::{Map, Value};
 
 use super::frames::{Message, number, text};
 use crate::history::{
-    AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, PubAck,
-    PublishOutcome,
+    AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, Denial,
+    PubAck, PublishOutcome,
 };
 use lifeboat_archive::model::Digest;
 
@@ -242,5 +242,17 @@ pub(super) fn configured_stream(payload: &[u8]) -> Option<AppEvent> {
     Some(AppEvent::StreamConfigured {
         stream: config.get("name")?.as_str()?.to_owned(),
         config: Some(config),
+    })
+}
+
+/// Reads an error such as `'Permissions Violation for Publish to "orders.new"'`.
+pub(crate) fn parse_denial(error: &[u8]) -> Option<Denial> {
+    let (_, violation) = std::str::from_utf8(error)
+        .ok()?
+        .split_once("Permissions Violation for ")?;
+    let subject = violation.split('"').nth(1)?.to_owned();
+    Some(match violation.starts_with("Subscription") {
+        true => Denial::Subscribe(subject),
+        false => Denial::Publish(subject),
     })
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde::Deserialize;
 
 use super::frames::{Frame, FrameError, FrameReader, Message};
-use super::jetstream::{ACK_PREFIX, AckSubject};
+use super::jetstream::{ACK_PREFIX, AckSubject, parse_denial};
 use super::publishes::Sink;
 use super::requests::Requests;
 use crate::history::{AppConsumer, AppEvent};
@@ -62,7 +62,11 @@ impl Session {
                 }
                 Ok(())
             }
-            Frame::Info(_) | Frame::Confirmation | Frame::Other => Ok(()),
+            Frame::Info(_)
+            | Frame::Confirmation
+            | Frame::Connect(_)
+            | Frame::Error(_)
+            | Frame::Other => Ok(()),
         });
         self.check(read, sink);
     }
@@ -86,7 +90,13 @@ impl Session {
                     None => all.receive(&message, sink),
                 }
             }
-            Frame::Unsubscribe(_) | Frame::Other => Ok(()),
+            Frame::Error(text) => {
+                if let Some(denial) = parse_denial(text) {
+                    sink(AppEvent::Denied(denial));
+                }
+                Ok(())
+            }
+            Frame::Unsubscribe(_) | Frame::Connect(_) | Frame::Other => Ok(()),
         });
         self.check(read, sink);
     }

@@ -172,6 +172,7 @@ impl Activity {
             | AppEvent::ConsumerReset(_)
             | AppEvent::AckFloor(..)
             | AppEvent::Removed(_)
+            | AppEvent::Denied(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
         }

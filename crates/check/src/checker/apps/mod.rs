@@ -9,12 +9,16 @@ pub use activity::{Activity, SilentConsumer};
 pub use metrics::{AppMetrics, LostRange};
 pub(crate) use resumption::{AppCheck, last_disruption};
 
-use super::draft::{Draft, Part};
+use super::draft::{Draft, Part, Subject};
 use super::state::Model;
+use crate::history::AppEvent;
+use crate::model::FindingKind;
 
 pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<AppMetrics> {
     let apps = AppCheck::all(model.index).map(|app| {
-        app.check(&mut report.about(Part::App(app.name.to_owned())));
+        let out = &mut report.about(Part::App(app.name.to_owned()));
+        check_permissions(&app, out);
+        app.check(out);
         let metrics = AppMetrics::of(&app, model);
         report.metrics.acknowledged += metrics.acknowledged;
         report.metrics.rejected += metrics.rejected;
@@ -22,6 +26,18 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<AppMetrics> {
         metrics
     });
     apps.collect()
+}
+
+/// A library can try a subject and do without it, so a denial only explains other findings.
+fn check_permissions(app: &AppCheck<'_>, out: &mut Subject<'_>) {
+    for (_, event) in app.events {
+        if let AppEvent::Denied(denial) = event {
+            return out.mention(
+                FindingKind::OutOfScope,
+                &format!("its user may not {denial}"),
+            );
+        }
+    }
 }
 
 #[cfg(test)]

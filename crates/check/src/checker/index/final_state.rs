@@ -104,6 +104,7 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::Unlisted { stream } => self.unlisted.push(stream.as_deref()),
             AccountFact::MaxDestroyed { messages } => self.max_destroyed = Some(*messages),
             AccountFact::Service(fact) => self.service.add(number, self.events[number].at_us, fact),
+            AccountFact::Command(record) => self.commands.push((number, record)),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::UnusedAccount { name } => self.unused_accounts.push(name),
             AccountFact::UndeclaredGone { stream } => self.undeclared_gone.push(stream),

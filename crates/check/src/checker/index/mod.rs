@@ -35,7 +35,7 @@ pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
 
 use crate::checker::draft::Part;
-use crate::history::{Event, Observation, StepResult, TimedEvent};
+use crate::history::{CommandRecord, Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
 use lifeboat_archive::model::ConsumerPosition;
@@ -50,6 +50,8 @@ pub struct HistoryIndex<'a> {
     pub streams: BTreeMap<&'a str, StreamIndex<'a>>,
     pub(crate) faults: Vec<Fault>,
     pub(crate) step_starts: Vec<EventNumber>,
+    /// The commands of steps, each after the event of its end.
+    pub(crate) commands: Vec<(EventNumber, &'a CommandRecord)>,
     is_step_running: bool,
     /// Whether the drill was aborted, or a step could not run.
     is_aborted: bool,

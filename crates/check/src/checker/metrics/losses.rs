@@ -75,3 +75,12 @@ pub(super) fn count_absent(model: &Model<'_>, metrics: &mut Metrics) {
         }
     }
 }
+
+/// Counts the messages that streams have removed because consumers had completed them.
+pub fn count_consumed(model: &Model<'_>) -> u64 {
+    let is_consumed = |fate| fate == Fate::Removed(Reason::Consumed);
+    model
+        .streams()
+        .map(|check| check.messages_with(is_consumed).count() as u64)
+        .sum()
+}

@@ -8,12 +8,12 @@ mod replica_timeline;
 
 use std::time::Duration;
 
-pub use losses::{LostMessage, StreamLosses, losses};
+pub use losses::{LostMessage, StreamLosses, count_consumed, losses};
 pub use outage::{WriteOutage, write_outage};
 pub use recovery_point::RecoveryMetrics;
 pub use recovery_time::{recovery_span, waited_span};
 
-use super::draft::Draft;
+use super::draft::{Draft, Subject};
 use super::finding::FindingKind;
 use super::state::Model;
 use lifeboat_archive::model::count;
@@ -23,7 +23,13 @@ use outage::outages_by_region;
 pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
     let (rules, index) = (model.rules, model.index);
     losses::count_absent(model, &mut report.metrics);
+    let is_unfinished = report
+        .findings
+        .iter()
+        .any(|finding| finding.kind == FindingKind::ConsumerMissing)
+        || model.streams().any(|check| check.is_unrestored());
     let recovery = recovery_span(model)
+        .filter(|_| !is_unfinished)
         .map(|(fault, recovered)| Duration::from_micros(recovered.saturating_sub(fault)));
     report.metrics.recovery_seconds = recovery.map(|time| time.as_secs_f64());
     if let Some(limit) = rules.recovery_time {
@@ -36,7 +42,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
     if let Some(limit) = rules.write_outage {
         compare("write outage", outage, limit, report);
     }
-    let measured = RecoveryMetrics::measure(model);
+    let (measured, harmed) = RecoveryMetrics::measure(model);
     if let Some(limit) = index.max_destroyed {
         let destroyed = measured.destroyed_in_recovery;
         if destroyed > limit {
@@ -51,7 +57,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
                 "the recovery destroyed {} that a stream still had, or had acknowledged after the fault; the limit is {limit}{advice}",
                 count(destroyed, "message")
             );
-            report.drill().fail(FindingKind::Destroyed, &text);
+            Subject::streams(report, &harmed).fail(FindingKind::Destroyed, &text);
         }
     }
     measured

@@ -24,10 +24,13 @@ pub struct RecoveryMetrics {
 }
 
 impl RecoveryMetrics {
-    pub(crate) fn measure(model: &Model<'_>) -> Self {
+    /// Also returns the streams whose messages the recovery has destroyed.
+    pub(crate) fn measure<'a>(model: &'a Model<'_>) -> (Self, Vec<&'a str>) {
+        let mut harmed = Vec::new();
         let (index, mut metrics, mut oldest_us) = (model.index, Self::default(), 0);
         let mut is_known = !index.faults.is_empty();
         for check in model.streams() {
+            let destroyed_before = metrics.destroyed_in_recovery;
             let has_survived = survivors(check);
             let lost = check
                 .messages_with(Fate::is_loss)
@@ -47,6 +50,9 @@ impl RecoveryMetrics {
                     oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
                 }
             }
+            harmed.extend(
+                (metrics.destroyed_in_recovery > destroyed_before).then_some(check.stream.name),
+            );
             is_known &= !has_lost_everything(check);
             if check.stream_rules.source.is_published() {
                 is_known &= !check.stream.is_unread();
@@ -59,7 +65,7 @@ impl RecoveryMetrics {
         }
         let oldest = std::time::Duration::from_micros(oldest_us);
         metrics.recovery_point_seconds = is_known.then_some(oldest.as_secs_f64());
-        metrics
+        (metrics, harmed)
     }
 }
 

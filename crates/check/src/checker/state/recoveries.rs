@@ -51,6 +51,19 @@ impl<'a> StreamCheck<'a> {
             && self.model.streams().any(|other| other.stream.is_uploaded)
     }
 
+    /// Whether the stream is gone or lacks messages, and a runbook has loaded no backup of it.
+    pub(crate) fn is_unrestored(&self) -> bool {
+        let stream = self.stream;
+        let is_untouched = stream
+            .restores
+            .last()
+            .is_some_and(|restore| restore.evidence() == RestoreEvidence::Nothing);
+        let is_gone = stream.is_missing && !stream.is_deleted();
+        !stream.is_uploaded
+            && (is_untouched || self.is_left_out_of_restore())
+            && (is_gone || self.has_unexpected_loss())
+    }
+
     pub(crate) fn earlier_recoveries(&self) -> Vec<EarlierRecovery<'a>> {
         let all = self.model.streams().flat_map(|one| &one.stream.restores);
         let outside = all.filter(|one| one.outside.is_some());

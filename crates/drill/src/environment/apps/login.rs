@@ -5,23 +5,20 @@
 use std::path::Path;
 
 use lifeboat_archive::files;
-use lifeboat_harness::{Cluster, LoginProblem, ProxyLogin, ProxyTls};
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
-    KeyPair, KeyUsagePurpose,
-};
-use time::{Duration, OffsetDateTime};
+use lifeboat_harness::{Cluster, Credentials, LoginProblem, ProxyLogin, ProxyTls};
 
+use crate::access::{Certificates, TlsRules};
 use crate::spec::AppSpec;
 
 /// Returns the login of an application's addresses, and the certificate of their CA as PEM if that is new. Paths are relative to
 /// `directory`.
 pub(crate) fn proxy_login(
     spec: &AppSpec,
+    user: &Credentials,
     cluster: &Cluster,
     directory: &Path,
 ) -> Result<(ProxyLogin, Option<String>), String> {
-    let mut login = ProxyLogin::new(cluster.credentials()).keep(cluster.system_credentials());
+    let mut login = ProxyLogin::new(user).keep(cluster.system_credentials());
     if spec.allows_other_users {
         login = login.allow_other_users();
     }
@@ -31,10 +28,8 @@ pub(crate) fn proxy_login(
     let (mut tls, authority) = match &settings.files {
         Some((certificate, key)) => (read_certificate(directory, certificate, key)?, None),
         None => {
-            let created = create_certificate();
-            let (tls, authority) =
-                created.map_err(|error| format!("cannot create a certificate: {error}"))?;
-            (tls, Some(authority))
+            let certificates = Certificates::create(TlsRules::default())?;
+            (certificates.server, Some(certificates.authority))
         }
     };
     if settings.is_first {
@@ -53,31 +48,6 @@ fn read_certificate(directory: &Path, certificate: &str, key: &str) -> Result<Pr
     ProxyTls::from_pem(&chain, &secret).map_err(|error| {
         format!("cannot use `tls_certificate` {certificate} with `tls_key` {key}: {error}")
     })
-}
-
-/// Creates a CA, and a certificate for the loopback interface. Their keys are never written.
-fn create_certificate() -> Result<(ProxyTls, String), Box<dyn std::error::Error>> {
-    let new = |name: &str, hosts: &[&str]| {
-        let mut params =
-            CertificateParams::new(Vec::from_iter(hosts.iter().map(|&one| one.into())))?;
-        params.distinguished_name.push(DnType::CommonName, name);
-        // Some systems reject certificates that are valid for years.
-        params.not_before = OffsetDateTime::now_utc() - Duration::DAY;
-        params.not_after = params.not_before + Duration::days(365);
-        Ok::<_, rcgen::Error>(params)
-    };
-    let mut authority = new("Lifeboat drill CA", &[])?;
-    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
-    let mut server = new("Lifeboat drill", &["127.0.0.1", "localhost"])?;
-    server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    // Python requires it from 3.13 on.
-    server.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate()?;
-    let certificate = server.signed_by(&key, &authority)?.pem();
-    let tls = ProxyTls::from_pem(certificate.as_bytes(), key.serialize_pem().as_bytes())?;
-    Ok((tls, authority.pem()))
 }
 
 /// Whether a problem shows that the drill turned a client of the application away. Health checks and stopped clients also

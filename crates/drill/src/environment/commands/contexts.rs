@@ -1,5 +1,6 @@
 //! Writes contexts for the `nats` CLI, separate from those of the user.
 
+use std::ffi::OsString;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -7,6 +8,8 @@ use std::{fs, io};
 
 use lifeboat_harness::Credentials;
 use serde_json::{Value, json};
+
+use crate::access::Certificates;
 
 /// A context of the `nats` CLI.
 pub struct CliContext<'a> {
@@ -34,24 +37,90 @@ pub fn write_contexts(config_home: &Path, contexts: &[CliContext<'_>]) -> io::Re
     )
 }
 
-/// Writes the context of a user of a drill, and its credentials file if it has one.
-pub(super) fn write_login(
-    home: &Path,
-    name: &str,
-    urls: &[String],
-    login: &Credentials,
-) -> io::Result<()> {
-    let description = format!("Lifeboat drill, account {}", login.account);
-    let mut fields = json!({ "description": description, "url": urls.join(",") });
-    if let Some(creds) = &login.creds {
-        let path = creds_path(home, login);
-        write_private(&path, creds)?;
-        fields["creds"] = json!(path.to_string_lossy());
-    } else {
-        fields["user"] = json!(login.user);
-        fields["password"] = json!(login.password);
+/// The files with the certificates of a command.
+pub(super) struct TlsFiles {
+    pub(super) authority: PathBuf,
+    pub(super) certificate: PathBuf,
+    pub(super) key: PathBuf,
+    pub(super) is_first: bool,
+}
+
+impl TlsFiles {
+    pub(super) fn into_variables(self) -> [(&'static str, OsString); 3] {
+        [
+            ("NATS_CA", self.authority.into()),
+            ("NATS_CERT", self.certificate.into()),
+            ("NATS_KEY", self.key.into()),
+        ]
     }
-    write_context(home, name, &fields)
+
+    pub(super) fn write(home: &Path, certificates: &Certificates) -> io::Result<Self> {
+        let write = |name: &str, text: &str| {
+            let path = home.join("tls").join(name);
+            write_private(&path, text).map(|()| path)
+        };
+        Ok(Self {
+            authority: write("ca.pem", &certificates.authority)?,
+            certificate: write("client.pem", &certificates.client)?,
+            key: write("client.key", &certificates.client_key)?,
+            is_first: certificates.rules.is_first,
+        })
+    }
+}
+
+/// The context of a user of a drill.
+#[derive(Clone, Copy)]
+pub(super) struct DrillLogin<'a> {
+    pub(super) urls: &'a [String],
+    pub(super) login: &'a Credentials,
+    pub(super) tls: Option<&'a TlsFiles>,
+    pub(super) inbox_prefix: Option<&'a str>,
+}
+
+impl DrillLogin<'_> {
+    /// Writes the context, and its credentials file if it has one.
+    pub(super) fn write(&self, home: &Path, name: &str) -> io::Result<()> {
+        let login = self.login;
+        let mut fields = self.address();
+        fields["description"] = json!(format!("Lifeboat drill, account {}", login.account));
+        if let Some(creds) = &login.creds {
+            let path = creds_path(home, login);
+            write_private(&path, creds)?;
+            fields["creds"] = json!(path.to_string_lossy());
+        } else {
+            fields["user"] = json!(login.user);
+            fields["password"] = json!(login.password);
+        }
+        if let Some(tls) = self.tls {
+            for (field, path) in [
+                ("ca", &tls.authority),
+                ("cert", &tls.certificate),
+                ("key", &tls.key),
+            ] {
+                fields[field] = json!(path.to_string_lossy());
+            }
+        }
+        if let Some(prefix) = self.inbox_prefix {
+            fields["inbox_prefix"] = json!(prefix);
+        }
+        write_context(home, name, &fields)
+    }
+
+    /// Writes the context that the wrappers give to a command with a login of its own.
+    pub(super) fn write_address(&self, home: &Path) -> io::Result<()> {
+        write_private(
+            &home.join("address.json"),
+            &format!("{:#}\n", self.address()),
+        )
+    }
+
+    fn address(&self) -> Value {
+        let mut fields = json!({ "url": self.urls.join(",") });
+        if self.tls.is_some_and(|tls| tls.is_first) {
+            fields["tls_first"] = json!(true);
+        }
+        fields
+    }
 }
 
 pub(super) fn creds_path(home: &Path, login: &Credentials) -> PathBuf {

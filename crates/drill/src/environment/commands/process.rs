@@ -1,5 +1,6 @@
 //! A command in a process group of its own. No process of it survives the drill.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -14,6 +15,8 @@ use tokio::time::timeout;
 
 use super::output::OutputLog;
 use super::variables::Surroundings;
+use super::wrappers::read_clues;
+use crate::history::Clue;
 use lifeboat_wait::pause_for;
 
 const SHELL: &str = "/bin/sh";
@@ -29,7 +32,7 @@ pub(crate) struct RunningCommand {
     output: JoinHandle<Vec<String>>,
     /// Dropping it ends the output.
     is_running: oneshot::Sender<()>,
-    _surroundings: Surroundings,
+    surroundings: Surroundings,
 }
 
 impl RunningCommand {
@@ -68,13 +71,18 @@ impl RunningCommand {
             group,
             output,
             is_running,
-            _surroundings: surroundings,
+            surroundings,
         })
     }
 
     /// Waits until the shell exits. The wait can be cancelled and repeated.
     pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
         self.shell.wait().await
+    }
+
+    /// Returns what the wrappers have noticed so far.
+    pub(crate) fn clues(&self) -> BTreeSet<Clue> {
+        read_clues(self.surroundings.home.path())
     }
 
     /// Sends SIGTERM to the group, and SIGKILL as soon as the command has ended or `grace` has passed. Returns the last lines of

@@ -10,9 +10,12 @@ use std::{env, io};
 use lifeboat_harness::observed::PrivateDirectory;
 use lifeboat_harness::{Cluster, Credentials};
 
-use super::contexts::{creds_path, select_context, write_login};
-use super::wrappers::{DrillServers, PROGRAM, SERVERS, Wrappers};
+use super::contexts::{DrillLogin, TlsFiles, creds_path, select_context};
+use super::host_tools;
+use super::launch::{Addresses, Launch};
+use super::wrappers::{DrillServers, OwnOptions, PROGRAM, SERVERS, Wrappers};
 use crate::environment::context::DrillContext;
+use crate::environment::entrance::Entrance;
 
 /// Inherited variables with these prefixes could lead to other servers, or to another lab.
 const REMOVED: [&str; 6] = [
@@ -28,13 +31,12 @@ pub(super) const STORE_DIR: &str = "LIFEBOAT_STORE_DIR";
 /// The environment of a command, and the files that it refers to.
 pub(super) struct Surroundings {
     pub(super) variables: BTreeMap<OsString, OsString>,
-    _home: PrivateDirectory,
+    pub(super) home: PrivateDirectory,
 }
 
 impl DrillContext<'_> {
-    pub(super) fn surroundings(&self, urls: &[String]) -> io::Result<Surroundings> {
+    pub(super) fn surroundings(&self, launch: &Launch<'_>) -> io::Result<Surroundings> {
         let home = PrivateDirectory::create().map_err(io::Error::other)?;
-        self.write_contexts(home.path(), urls)?;
         let work = std::path::absolute(self.artifacts.work())?;
         DirBuilder::new()
             .recursive(true)
@@ -46,36 +48,19 @@ impl DrillContext<'_> {
         };
         let mut variables: BTreeMap<_, _> =
             env::vars_os().filter(|(name, _)| is_kept(name)).collect();
+
         let mut set = |name: &str, value: OsString| variables.insert(name.into(), value);
         set("XDG_CONFIG_HOME", home.path().into());
         set("LIFEBOAT_WORK", work.into());
-        let (cluster, login) = (self.cluster(), self.cluster().credentials());
-        // Not all client libraries accept a list.
-        let first = urls.get(..1).unwrap_or_default();
-        let url = with_login(first, login);
-        let servers = self.drill_servers();
-        let wrappers = Wrappers {
-            home: home.path(),
-            url: &url.to_string_lossy(),
-            servers: &servers,
-        };
-        set("PATH", wrappers.write()?);
-        set(SERVERS, servers.to_string().into());
-        set("NATS_URL", url);
-        if login.creds.is_some() {
-            set("NATS_CREDS", creds_path(home.path(), login).into());
-            set("LIFEBOAT_USER_CREDS", creds_path(home.path(), login).into());
-        } else {
-            set("NATS_USER", login.user.as_str().into());
-            set("NATS_PASSWORD", login.password.as_str().into());
+        for (name, value) in self.prepare_connections(launch, home.path())? {
+            set(name, value);
         }
-        set("LIFEBOAT_URL", with_login(first, login));
-        set("LIFEBOAT_URLS", with_login(urls, login));
-        let system = cluster.system_credentials();
-        set("LIFEBOAT_SYSTEM_URL", with_login(first, system));
-        if let Some(recovery) = self.clusters.recovery() {
-            let url = with_login(&recovery.client_urls(), recovery.credentials());
-            set("LIFEBOAT_RECOVERY_URL", url);
+        for (name, value) in host_tools::hide(
+            launch.command.host_tools,
+            home.path(),
+            self.setup.is_on_kubernetes(),
+        )? {
+            set(name, value.into());
         }
         for (name, node) in self.names.all(self.cluster()) {
             set(&variable("LIFEBOAT_NODE_", &name), node.into());
@@ -88,15 +73,95 @@ impl DrillContext<'_> {
             variables.extend(self.pod_variables(&release.pods()));
             release.prepare_command(&mut variables, &home.path().join("bin"))?;
         }
-        Ok(Surroundings {
-            variables,
-            _home: home,
-        })
+        variables.extend(
+            launch
+                .paths
+                .iter()
+                .map(|(name, path)| (name.into(), path.into())),
+        );
+        Ok(Surroundings { variables, home })
+    }
+
+    /// Writes the certificates, contexts and wrappers of a command. Returns the variables that lead to the clusters.
+    fn prepare_connections(
+        &self,
+        launch: &Launch<'_>,
+        home: &Path,
+    ) -> io::Result<Vec<(&'static str, OsString)>> {
+        let addresses = launch.addresses;
+        let login = self
+            .login_of(launch.command.user.as_deref())
+            .map_err(io::Error::other)?;
+        let certificates = addresses
+            .entrance
+            .and_then(|entrance| entrance.certificates.as_ref());
+        let tls = certificates
+            .map(|certificates| TlsFiles::write(home, certificates))
+            .transpose()?;
+        let selected = DrillLogin {
+            urls: &addresses.current,
+            login,
+            tls: tls.as_ref(),
+            inbox_prefix: None,
+        };
+        self.write_contexts(home, addresses, selected)?;
+
+        // Not all client libraries accept a list.
+        let first = addresses.current.get(..1).unwrap_or_default();
+        let url = with_login(first, login);
+        let servers = self.drill_servers();
+        let own_options = match addresses.entrance {
+            None => OwnOptions::Unchanged,
+            Some(_) if self.setup.cluster.access.needs_tls_options => OwnOptions::Required,
+            Some(_) => OwnOptions::Adapted,
+        };
+        let wrappers = Wrappers {
+            home,
+            url: &url.to_string_lossy(),
+            servers: &servers,
+            login,
+            tls: tls.as_ref(),
+            own_options,
+        };
+
+        let mut variables = vec![
+            ("PATH", wrappers.write()?),
+            (SERVERS, servers.to_string().into()),
+            ("NATS_URL", url.clone()),
+            ("LIFEBOAT_URL", url),
+            ("LIFEBOAT_URLS", with_login(&addresses.current, login)),
+            (
+                "LIFEBOAT_SYSTEM_URL",
+                with_login(first, self.cluster().system_credentials()),
+            ),
+        ];
+        variables.extend(match login.creds {
+            Some(_) => ["NATS_CREDS", "LIFEBOAT_USER_CREDS"]
+                .map(|name| (name, creds_path(home, login).into())),
+            None => [
+                ("NATS_USER", (&login.user).into()),
+                ("NATS_PASSWORD", (&login.password).into()),
+            ],
+        });
+        if let Some(recovery) = self.clusters.recovery() {
+            let login = if launch.command.user.is_some() {
+                login
+            } else {
+                recovery.credentials()
+            };
+            variables.push((
+                "LIFEBOAT_RECOVERY_URL",
+                with_login(&addresses.recovery, login),
+            ));
+        }
+        variables.extend(tls.into_iter().flat_map(TlsFiles::into_variables));
+        Ok(variables)
     }
 
     fn drill_servers(&self) -> DrillServers {
         let mut urls = self.apps.urls();
         urls.extend(self.clusters.all().flat_map(Cluster::client_urls));
+        urls.extend(self.clusters.entrance.iter().flat_map(Entrance::urls));
         DrillServers::new(&urls)
     }
 
@@ -114,34 +179,47 @@ impl DrillContext<'_> {
     }
 
     /// Writes the contexts of the accounts, the default ones, and those of the scenario. A later one replaces an earlier one.
-    fn write_contexts(&self, home: &Path, urls: &[String]) -> io::Result<()> {
+    fn write_contexts(
+        &self,
+        home: &Path,
+        addresses: &Addresses<'_>,
+        selected: DrillLogin<'_>,
+    ) -> io::Result<()> {
         let current = self.cluster();
-        let urls_of = |cluster: &Cluster| match std::ptr::eq(cluster, current) {
-            true => urls.to_vec(),
-            false => cluster.client_urls(),
-        };
-        let mut all = vec![
-            (PROGRAM, urls.to_vec(), current.credentials()),
-            (
-                "lifeboat-system",
-                urls.to_vec(),
-                current.system_credentials(),
-            ),
-        ];
         for login in current.accounts() {
-            all.insert(0, (&login.account, urls.to_vec(), login));
+            DrillLogin { login, ..selected }.write(home, &login.account)?;
         }
-        for (name, target) in &self.setup.contexts {
-            let recovery = self.clusters.recovery().filter(|_| target.is_recovery());
-            let cluster = recovery.unwrap_or(self.clusters.first());
-            let login = match target.is_system() {
-                true => cluster.system_credentials(),
-                false => cluster.credentials(),
+        selected.write(home, PROGRAM)?;
+        selected.write_address(home)?;
+        let login = current.system_credentials();
+        DrillLogin { login, ..selected }.write(home, "lifeboat-system")?;
+
+        for (name, context) in &self.setup.context_tables {
+            let (cluster, urls) = match self
+                .clusters
+                .recovery()
+                .filter(|_| context.target.is_recovery())
+            {
+                Some(recovery) => (recovery, &addresses.recovery),
+                None => (self.clusters.first(), &addresses.first),
             };
-            all.push((name, urls_of(cluster), login));
-        }
-        for (name, urls, login) in all {
-            write_login(home, name, &urls, login)?;
+            let is_drill_user = selected.login == current.credentials();
+            let named = DrillLogin {
+                urls: if std::ptr::eq(cluster, current) {
+                    selected.urls
+                } else {
+                    urls
+                },
+                login: match &context.user {
+                    Some(user) => self.setup.access.login_of(user).map_err(io::Error::other)?,
+                    None if context.target.is_system() => cluster.system_credentials(),
+                    None if is_drill_user => cluster.credentials(),
+                    None => selected.login,
+                },
+                tls: selected.tls,
+                inbox_prefix: context.inbox_prefix.as_deref(),
+            };
+            named.write(home, name)?;
         }
         select_context(home, PROGRAM)
     }

@@ -8,9 +8,21 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, io};
 
+use lifeboat_archive::files::read_settings;
+use lifeboat_harness::Credentials;
+
+use super::contexts::TlsFiles;
+use crate::history::Clue;
 use crate::model::{quote, quote_path};
 
 const SCRIPT: &str = include_str!("wrapper.sh");
+/// The files in which the programs of a command's home note the hidden tools that were called, and the files that were absent.
+pub(super) const HIDDEN_CALLS: &str = "hidden-calls";
+const ABSENT_FILES: &str = "absent-files";
+/// The file that shows the refusal of other servers, and the variable with its path.
+const REFUSAL_FILE: &str = "other-server";
+const REFUSAL: &str = "LIFEBOAT_DRILL_REFUSAL";
+const MAX_NOTES: usize = 10;
 pub(super) const PROGRAM: &str = "lifeboat";
 pub(super) const SERVERS: &str = "LIFEBOAT_DRILL_SERVERS";
 
@@ -32,6 +44,14 @@ impl DrillServers {
                 .filter_map(address_of)
                 .collect(),
         ))
+    }
+
+    /// Lets the drill know that this program has refused other servers.
+    pub fn report_refusal() {
+        if let Some(path) = env::var_os(REFUSAL) {
+            // The file exists after an earlier refusal.
+            fs::File::create_new(path).ok();
+        }
     }
 
     pub fn contains(&self, url: &str) -> bool {
@@ -57,6 +77,16 @@ fn address_of(url: &str) -> Option<String> {
     Some(format!("{host}:{port}"))
 }
 
+/// What the wrappers do with the login and the certificates that a script passes.
+#[derive(Clone, Copy)]
+pub(super) enum OwnOptions {
+    Unchanged,
+    /// The login takes precedence over the drill's, and the certificates are replaced.
+    Adapted,
+    /// Likewise, and a command with a login gets only the certificates that it names.
+    Required,
+}
+
 /// What the wrappers know without an environment.
 pub(super) struct Wrappers<'a> {
     /// The command's `XDG_CONFIG_HOME`.
@@ -64,6 +94,9 @@ pub(super) struct Wrappers<'a> {
     /// The command's `NATS_URL`.
     pub(super) url: &'a str,
     pub(super) servers: &'a DrillServers,
+    pub(super) login: &'a Credentials,
+    pub(super) tls: Option<&'a TlsFiles>,
+    pub(super) own_options: OwnOptions,
 }
 
 impl Wrappers<'_> {
@@ -81,21 +114,67 @@ impl Wrappers<'_> {
         let own = own.or_else(|| find(PROGRAM));
         for (name, program) in [("nats", find("nats")), (PROGRAM, own)] {
             let Some(program) = program else { continue };
-            let file = directory.join(name);
-            fs::write(&file, self.script(name, &program))?;
-            fs::set_permissions(&file, Permissions::from_mode(0o700))?;
+            write_program(self.home, name, &self.script(name, &program))?;
         }
         let directories = std::iter::once(directory).chain(env::split_paths(&path));
         env::join_paths(directories).map_err(io::Error::other)
     }
 
     fn script(&self, name: &str, program: &Path) -> String {
-        format!(
-            "#!/bin/sh\ndrill_cli={name}\ndrill_program={}\ndrill_home={}\ndrill_url={}\nexport {SERVERS}={}\n{SCRIPT}",
-            quote_path(program),
-            quote_path(self.home),
-            quote(self.url),
-            quote(&self.servers.to_string()),
-        )
+        let tls = |value: fn(&TlsFiles) -> String| self.tls.map(value).unwrap_or_default();
+        let options = match self.own_options {
+            OwnOptions::Unchanged => "unchanged",
+            OwnOptions::Adapted => "adapted",
+            OwnOptions::Required => "required",
+        };
+        let variables = [
+            format!("drill_cli={name}"),
+            format!("drill_program={}", quote_path(program)),
+            format!("drill_home={}", quote_path(self.home)),
+            format!("drill_absent={}", quote_path(&self.home.join(ABSENT_FILES))),
+            format!("drill_url={}", quote(self.url)),
+            format!("drill_user={}", quote(&self.login.user)),
+            format!("drill_password={}", quote(&self.login.password)),
+            format!("drill_options={options}"),
+            format!("drill_ca={}", tls(|files| quote_path(&files.authority))),
+            format!("drill_cert={}", tls(|files| quote_path(&files.certificate))),
+            format!("drill_key={}", tls(|files| quote_path(&files.key))),
+            format!(
+                "drill_tls_first={}",
+                tls(|files| files.is_first.to_string())
+            ),
+            format!(
+                "export {REFUSAL}={}",
+                quote_path(&self.home.join(REFUSAL_FILE))
+            ),
+            format!("export {SERVERS}={}", quote(&self.servers.to_string())),
+        ];
+        format!("{}\n{SCRIPT}", variables.join("\n"))
     }
+}
+
+/// Writes a shell script that a command finds first in its `PATH`.
+pub(super) fn write_program(home: &Path, name: &str, script: &str) -> io::Result<()> {
+    let file = home.join("bin").join(name);
+    fs::write(&file, format!("#!/bin/sh\n{script}"))?;
+    fs::set_permissions(&file, Permissions::from_mode(0o700))
+}
+
+/// Returns what those scripts have noted.
+pub(super) fn read_clues(home: &Path) -> BTreeSet<Clue> {
+    let lines = |file: &str| {
+        let content = read_settings(&home.join(file)).unwrap_or_default();
+        let lines =
+            BTreeSet::from_iter(String::from_utf8_lossy(&content).lines().map(str::to_owned));
+        lines.into_iter().take(MAX_NOTES)
+    };
+    let tools = lines(HIDDEN_CALLS).map(|name| Clue::HiddenTool { name });
+    tools
+        .chain(lines(ABSENT_FILES).map(|path| Clue::AbsentFile { path }))
+        .chain(
+            home.join(REFUSAL_FILE)
+                .exists()
+                .then_some(Clue::OtherServer),
+        )
+        .collect()
 }

@@ -1,11 +1,17 @@
-//! The backups that commands make and restore.
+//! The commands of steps, and the backups that they make and restore.
 
 use lifeboat_archive::model::did_you_mean;
 
 use super::Scope;
 use crate::spec::at::{At, Result};
+use crate::spec::command::CommandSpec;
 
 impl Scope {
+    pub(crate) fn add_command(&mut self, command: CommandSpec) {
+        self.effects.runs_commands = true;
+        self.setup.step_commands.push(command);
+    }
+
     pub(crate) fn add_command_backup(&mut self, name: &At<String>) -> Result<()> {
         self.add_backup(name, None)?;
         self.command_backups.insert((**name).clone());

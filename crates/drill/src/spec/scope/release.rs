@@ -9,7 +9,7 @@ pub(crate) const RELEASE_STEPS: [&str; 4] =
     ["delete_pod", "scale", "restart_rollout", "helm_upgrade"];
 
 /// The other steps that work on Kubernetes: `kill`, and those that need only clients.
-pub(crate) const SHARED_STEPS: [&str; 39] = [
+pub(crate) const SHARED_STEPS: [&str; 40] = [
     "apply_config",
     "backup",
     "backup_account",
@@ -22,6 +22,7 @@ pub(crate) const SHARED_STEPS: [&str; 39] = [
     "delay_message",
     "disconnect_clients",
     "drop_message",
+    "ensure_streams",
     "exec",
     "kill",
     "meta_rescue",

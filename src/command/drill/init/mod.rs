@@ -1,13 +1,13 @@
 //! `drill init`: writes the first drills for the streams of a live system, or of files.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+mod access;
+mod files;
+
+use std::path::Path;
 use std::sync::Arc;
 
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::config_files::{SaveOptions, save};
+use lifeboat_engine::config_files::{SaveOptions, read_all, save};
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use semver::Version;
@@ -23,9 +23,8 @@ use crate::scenario::{
     release_files, starter_files,
 };
 use crate::ui;
-
-/// The directory for the definitions of a live system.
-const STREAMS: &str = "streams";
+use access::{LiveAccount, discover_access};
+use files::{NewDirectory, STREAMS, cannot, create, relative, write};
 
 pub(crate) async fn run(options: DrillInit) -> Outcome {
     let directory = NewDirectory::create(&options.directory)?;
@@ -34,7 +33,12 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
     let mut version = requested.transpose()?;
     let definitions = options.definitions.iter().map(|file| relative(file, path));
     let mut definitions = definitions.collect::<Result<Vec<_>, _>>()?;
+    if !options.definitions.is_empty() {
+        // An error of the drills would name the paths as seen from their directory.
+        read_all(&options.definitions).map_err(|error| Failure::new(Exit::Usage, error))?;
+    }
     let mut missing = Vec::new();
+    let mut live = None;
     let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
     if definitions.is_empty() && (names_system || options.helm_chart.is_none()) {
         let connection = connect::open(&options.connect).await?;
@@ -51,11 +55,23 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
         report_notes(&saved.notes);
         missing = saved.missing;
         version = version.or(connection.server_version());
+        live = Some(LiveAccount {
+            settings: connect::settings(&options.connect)?,
+            name: connection.origin(&[]).await.account,
+        });
         definitions.push(STREAMS.to_owned());
     }
     let (files, command) = match &options.helm_chart {
         Some(chart) => for_release(&options, chart, definitions).await?,
-        None => for_servers(&options, version.unwrap_or(DEFAULT_VERSION), definitions).await?,
+        None => {
+            for_servers(
+                &options,
+                version.unwrap_or(DEFAULT_VERSION),
+                definitions,
+                live.as_ref(),
+            )
+            .await?
+        }
     };
     let mut lines = Vec::new();
     for file in files {
@@ -84,19 +100,22 @@ async fn for_servers(
     options: &DrillInit,
     version: Version,
     definitions: Vec<String>,
+    live: Option<&LiveAccount>,
 ) -> Result<(Vec<StarterFile>, String), Failure> {
     let (path, server_config) = (&options.directory, options.server_config.as_deref());
     let command = format!(
         "drill run {}/*.toml --server-version {version}",
         quote_path(path)
     );
-    if let Some(file) = server_config {
-        check_server_config(file, &version).await?;
-    }
+    let store_limits = match server_config {
+        Some(file) => check_server_config(file, &version).await?,
+        None => StoreLimits::default(),
+    };
     let system = System {
+        access: discover_access(options, live).await?,
         definitions,
         server_config: server_config.map(|file| relative(file, path)).transpose()?,
-        store_limits: store_limits(server_config),
+        store_limits,
         upgrade: upgrade(&version),
         version,
     };
@@ -166,21 +185,20 @@ async fn add_overrides(chart: &mut Chart) -> Result<Vec<String>, Failure> {
     Ok(overrides.untested)
 }
 
-/// Lets the server check the settings, as `drill check` does. [`store_limits`] reports an unreadable file.
-async fn check_server_config(file: &Path, version: &Version) -> Result<(), Failure> {
+/// Lets the server check the settings, as `drill check` does. Returns its store limits.
+async fn check_server_config(file: &Path, version: &Version) -> Result<StoreLimits, Failure> {
     if file
         .extension()
         .is_some_and(|extension| extension == "yaml" || extension == "yml")
     {
         let text = format!(
-            "--server-config takes a nats-server configuration, not YAML; for Helm values, use --helm-chart CHART --values {}",
+            "--server-config takes a nats-server configuration, not YAML; with Docker Compose, pass the mounted nats.conf; for Helm values, use --helm-chart CHART --values {}",
             quote_path(file)
         );
         return Err(Failure::new(Exit::Usage, text));
     }
-    let Ok(config) = ServerConfig::read(file) else {
-        return Ok(());
-    };
+    let invalid = |error| Failure::new(Exit::Usage, error);
+    let config = ServerConfig::read(file).map_err(invalid)?;
     let wanted = ServerArgs {
         server_binary: None,
         server_version: Some(version.to_string()),
@@ -193,21 +211,7 @@ async fn check_server_config(file: &Path, version: &Version) -> Result<(), Failu
             file.display()
         )]),
     }
-    Ok(())
-}
-
-/// An unreadable file is no error yet, because it can need variables that only the runs of the drills have.
-fn store_limits(config: Option<&Path>) -> StoreLimits {
-    let limits = config.map(|path| ServerConfig::read(path).and_then(StoreLimits::of));
-    limits.transpose().map_or_else(
-        |error| {
-            report_notes(&[format!(
-                "streams are placed without regard to the store limits: {error}"
-            )]);
-            StoreLimits::default()
-        },
-        Option::unwrap_or_default,
-    )
+    StoreLimits::of(config).map_err(invalid)
 }
 
 /// Returns the versions before and after an upgrade: to the newest known release, or else to the current one.
@@ -219,68 +223,4 @@ fn upgrade(current: &Version) -> (Version, Version) {
         false => None,
     };
     (from.unwrap_or(current).clone(), newest.clone())
-}
-
-fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
-    let mode = if file.text.starts_with("#!") {
-        0o777
-    } else {
-        0o666
-    };
-    create(path, &file.text, mode)
-}
-
-fn create(path: &Path, text: &str, mode: u32) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    let mut opened = options.write(true).create_new(true).mode(mode).open(path)?;
-    opened.write_all(text.as_bytes())
-}
-
-fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {
-    let text = format!("cannot {verb} {}: {error}", path.display());
-    Failure::new(Exit::Usage, text)
-}
-
-/// Returns the path of a file as seen from a directory, so that both can move to another machine together.
-fn relative(file: &Path, directory: &Path) -> Result<String, Failure> {
-    let resolve = |path: &Path| {
-        path.canonicalize()
-            .map_err(|error| cannot("read", path, &error))
-    };
-    let (file, directory) = (resolve(file)?, resolve(directory)?);
-    let common = file
-        .iter()
-        .zip(&directory)
-        .take_while(|(one, other)| one == other)
-        .count();
-    let up = directory.iter().skip(common).map(|_| "..".as_ref());
-    let path: PathBuf = up.chain(file.iter().skip(common)).collect();
-    Ok(path.display().to_string())
-}
-
-/// A directory that this command created. It is removed unless the command succeeds.
-struct NewDirectory<'a>(Option<&'a Path>);
-
-impl<'a> NewDirectory<'a> {
-    fn create(path: &'a Path) -> Result<Self, Failure> {
-        let parent = path.parent().map_or(Ok(()), fs::create_dir_all);
-        match parent.and_then(|()| fs::create_dir(path)) {
-            Ok(()) => Ok(Self(Some(path))),
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                let text = format!("{} already exists; name a new directory", path.display());
-                Err(Failure::new(Exit::Refused, text))
-            }
-            Err(error) => Err(cannot("create", path, &error)),
-        }
-    }
-
-    fn keep(mut self) {
-        self.0 = None;
-    }
-}
-
-impl Drop for NewDirectory<'_> {
-    fn drop(&mut self) {
-        let _removed = self.0.map(fs::remove_dir_all);
-    }
 }

@@ -1,0 +1,159 @@
+//! Describes the mistake of a command, and what the drill noticed.
+
+use std::collections::BTreeSet;
+
+use super::blame::{Blame, Mistake, is_refusal};
+use crate::history::{Clue, Denial};
+
+const MAX_NAMES: usize = 6;
+const MAX_REASONS: usize = 4;
+
+pub(super) fn summary(blame: &Blame<'_>) -> String {
+    let mistake = blame.mistake.as_ref().map(describe_mistake);
+    match (&blame.command.record.failure, mistake) {
+        (Some(failure), Some(mistake)) => format!("{failure}, and {mistake}"),
+        (Some(failure), None) => failure.clone(),
+        (None, mistake) => format!("exited with 0, but {}", mistake.unwrap_or_default()),
+    }
+}
+
+fn describe_mistake(mistake: &Mistake<'_>) -> String {
+    match mistake {
+        Mistake::NotSaved(streams) => format!("took no snapshot of {}", list(streams)),
+        Mistake::SavedWithoutConsumers(streams) => format!(
+            "the backup has no consumers of {}; remove --no-consumers",
+            list(streams)
+        ),
+        Mistake::NotRestored {
+            streams,
+            are_in_the_way: false,
+        } => format!("did not restore {}", list(streams)),
+        Mistake::NotRestored {
+            streams,
+            are_in_the_way: true,
+        } => format!(
+            "did not restore {}, which had returned empty",
+            list(streams)
+        ),
+        Mistake::Purged(stream) => format!("purged or deleted messages of {stream}"),
+        Mistake::RolledBack(streams) => format!(
+            "replaced {}, which had newer messages than the backup",
+            list(streams)
+        ),
+        Mistake::ConsumersMissing(streams) => {
+            format!("left consumers of {} missing", list(streams))
+        }
+        Mistake::Changed(finding) => {
+            let part = finding.parts.iter().find(|part| part.stream().is_some());
+            format!(
+                "{} is not as it was saved: {}",
+                part.map(ToString::to_string).unwrap_or_default(),
+                finding.text
+            )
+        }
+    }
+}
+
+fn list(names: &BTreeSet<&str>) -> String {
+    let shown = Vec::from_iter(names.iter().copied().take(MAX_NAMES)).join(", ");
+    match names.len().saturating_sub(MAX_NAMES) {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+pub(super) fn reasons(blame: &Blame<'_>) -> Vec<String> {
+    let mut refusals = Vec::from_iter(
+        blame
+            .command
+            .record
+            .clues
+            .iter()
+            .filter(|clue| is_refusal(clue)),
+    );
+    // One missing wildcard causes a denial for each stream.
+    refusals.dedup_by(|clue, earlier| {
+        denied_operation(clue).is_some() && denied_operation(clue) == denied_operation(earlier)
+    });
+    // The transfer itself says more than the requests with which a tool prepares it.
+    refusals.sort_by_key(|clue| {
+        denied_operation(clue)
+            .is_some_and(|tokens| !tokens.contains(&"RESTORE") && !tokens.contains(&"SNAPSHOT"))
+    });
+    refusals
+        .into_iter()
+        .take(MAX_REASONS)
+        .map(describe)
+        .collect()
+}
+
+/// Returns the tokens of a denied subject before the name of the stream, such as those of `$JS.API.STREAM.RESTORE`.
+fn denied_operation(clue: &Clue) -> Option<Vec<&str>> {
+    let Clue::Denied {
+        denial: Denial::Publish(subject),
+        ..
+    } = clue
+    else {
+        return None;
+    };
+    let tokens = if subject.starts_with("$JS.SNAPSHOT.") {
+        3
+    } else {
+        4
+    };
+    Some(subject.split('.').take(tokens).collect())
+}
+
+/// Whether the drill let something pass that can fail in production.
+pub(super) fn is_leniency(clue: &Clue) -> bool {
+    matches!(
+        clue,
+        Clue::DrillUser
+            | Clue::OtherServer
+            | Clue::ReplacedLogin
+            | Clue::ScopedUser { .. }
+            | Clue::HiddenTool { .. }
+            | Clue::AbsentFile { .. }
+    )
+}
+
+pub(super) fn describe(clue: &Clue) -> String {
+    match clue {
+        Clue::UnknownUser { name } => format!("the server configuration has no user {name}"),
+        Clue::UserOfOtherAccount { name, account } => {
+            format!("user {name} belongs to account {account}, not to the account of the streams")
+        }
+        Clue::NoLogin => String::from("the command connected without the login of a user"),
+        Clue::NoTls => String::from(
+            "the command connected without TLS, which the servers require; their CA is in $NATS_CA",
+        ),
+        Clue::TlsFailed { reason } => format!(
+            "a TLS handshake failed ({reason}); pass --tlsca, and --tlscert if the servers verify clients, or use $NATS_CA and $NATS_CERT"
+        ),
+        Clue::Denied { user, denial } => format!("user {user} lacks the permission to {denial}"),
+        Clue::WithoutConsumers => {
+            String::from("the command asked for a snapshot without consumers")
+        }
+        Clue::ChunkWithoutResponders => String::from(
+            "a chunk reached no server; in a cluster, the first chunk can lose a race with the server's subscription, so let the runbook repeat the restore",
+        ),
+        Clue::DrillUser => String::from(
+            "permissions were not checked, because the command used the drill's own user; name its user with `user` in the step",
+        ),
+        Clue::ReplacedLogin => String::from(
+            "permissions were not checked, because the drill does not know the command's user; set `config` or `credentials` in [cluster]",
+        ),
+        Clue::UnknownCredentials { name } => format!(
+            "the permissions of user {name} were not applied; add its file to `credentials` in [cluster]"
+        ),
+        Clue::ScopedUser { name } => format!(
+            "permissions were not checked, because user {name} gets them from a scoped signing key"
+        ),
+        Clue::OtherServer => String::from("the drill did not run a call that named other servers"),
+        Clue::NeverConnected => String::from("the command never connected to the servers"),
+        Clue::HiddenTool { name } => format!("the drill did not run the calls of `{name}`"),
+        Clue::AbsentFile { path } => {
+            format!("{path} does not exist on this machine; check that production has it")
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Reads the permissions in the JWT of a user. The seed is not needed.
+
+use std::path::Path;
+
+use lifeboat_archive::files::read_settings;
+use lifeboat_archive::model::decode_text;
+use lifeboat_engine::jetstream::Jwt;
+use serde_json::{Map, Value, json};
+
+/// Reads a credentials file, or a file with only its JWT.
+pub fn read_jwt(path: &Path) -> Result<Jwt, String> {
+    let content =
+        read_settings(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    let text = decode_text(&content).unwrap_or_default();
+    text.split_whitespace().find_map(Jwt::of_user).ok_or_else(|| {
+        format!("{} has no JWT of a user; expected a credentials file, as `nsc generate creds` writes it", path.display())
+    })
+}
+
+/// Returns them in the form of a server configuration.
+pub(crate) fn permissions_of(jwt: &Jwt) -> Option<Value> {
+    let claims = &jwt.content;
+    let mut permissions = Map::new();
+    for (claim, setting) in [("pub", "publish"), ("sub", "subscribe")] {
+        for list in ["allow", "deny"] {
+            if let Some(subjects) = claims[claim][list]
+                .as_array()
+                .filter(|subjects| !subjects.is_empty())
+            {
+                permissions.entry(setting).or_insert_with(|| json!({}))[list] = json!(subjects);
+            }
+        }
+    }
+    if claims["resp"].is_object() {
+        let number = |name| claims["resp"][name].as_i64().unwrap_or(0);
+        let responses = json!({ "max": number("max"), "expires": format!("{}ns", number("ttl")) });
+        permissions.insert(String::from("allow_responses"), responses);
+    }
+    (!permissions.is_empty()).then_some(Value::Object(permissions))
+}

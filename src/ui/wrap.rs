@@ -1,0 +1,50 @@
+//! Breaks long lines between words, where a terminal would break them anywhere.
+
+use console::{Term, measure_text_width};
+
+/// Wraps the indented lines of a text for standard output. Tables and commands have no indentation, and files have no width.
+pub(crate) fn wrap_indented(text: &str) -> String {
+    match Term::stdout().size_checked() {
+        Some((_, columns)) => {
+            Vec::from_iter(text.lines().map(|line| wrap(line, columns.into()))).join("\n")
+        }
+        None => text.to_owned(),
+    }
+}
+
+fn wrap(line: &str, columns: usize) -> String {
+    let words = line.trim_start_matches(' ');
+    let indentation = &line[..line.len() - words.len()];
+    if indentation.is_empty() {
+        return line.to_owned();
+    }
+
+    let mut rows: Vec<String> = Vec::new();
+    for word in words.split(' ') {
+        match rows.last_mut() {
+            Some(row) if measure_text_width(row) + measure_text_width(word) < columns => {
+                row.extend([" ", word])
+            }
+            Some(_) => rows.push(format!("{indentation}  {word}")),
+            None => rows.push(format!("{indentation}{word}")),
+        }
+    }
+    rows.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn only_indented_lines_break_and_words_stay_whole() {
+        assert_eq!(
+            wrap("  fail: lost a/very/long/path now", 12),
+            "  fail: lost\n    a/very/long/path\n    now"
+        );
+        assert_eq!(
+            wrap("lifeboat report some/run", 12),
+            "lifeboat report some/run"
+        );
+    }
+}
