@@ -2,6 +2,7 @@
 //!
 //! They run on the server version in `LIFEBOAT_SERVER_VERSION`, by default on the newest one.
 
+mod access;
 mod accounts;
 pub(crate) mod apps;
 mod clients;
@@ -19,6 +20,7 @@ pub(crate) mod matrix;
 mod needs_containers;
 mod needs_helm;
 mod results;
+mod runbooks;
 mod scripts;
 mod server_config;
 mod skipped;

@@ -16,6 +16,7 @@ import asyncio
 import base64
 import json
 import os
+import ssl
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -34,6 +35,7 @@ SETTINGS = {
     "user": ("--user", "NATS_USER"),
     "password": ("--password", "NATS_PASSWORD"),
     "creds": ("--creds", "NATS_CREDS"),
+    "ca": ("--tlsca", "NATS_CA"),
     "jetstream_domain": ("--js-domain", ""),
 }
 
@@ -65,6 +67,8 @@ async def connect(arguments: argparse.Namespace) -> Client:
     if arguments.user:
         login = {"user": arguments.user, "password": arguments.password or ""}
     options: Json = {"max_reconnect_attempts": 1, "reconnect_time_wait": 0, **login}
+    if arguments.ca:
+        options["tls"] = ssl.create_default_context(cafile=arguments.ca)
     return await nats.connect(arguments.url.split(","), error_cb=ignore, **options)
 
 

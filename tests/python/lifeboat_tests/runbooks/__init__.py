@@ -1,0 +1,1 @@
+"""Compares the verdicts of generated drills with real losses."""
