@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use futures_util::StreamExt as _;
-use lifeboat_harness::{Runtime, ServerBinary, choose_version};
+use lifeboat_harness::{Runtime, ServerBinary, ServerRequest, choose_version};
 use semver::Version;
 
 use super::matrix_files::{TABLE, TrackRecord, read_table};
@@ -360,9 +360,24 @@ pub(crate) async fn find_servers(
     offline: bool,
 ) -> Result<BTreeMap<Version, ServerBinary>, Failure> {
     let mut servers = BTreeMap::new();
+    // The user's own build takes the place of the release with its version.
+    let build = match ServerRequest::from_env()?.path {
+        Some(path) => Some(
+            find_binary(&ServerArgs {
+                server_binary: Some(path),
+                server_version: None,
+                offline,
+            })
+            .await?,
+        ),
+        None => None,
+    };
     for version in versions {
         let choice = ServerArgs {
-            server_binary: None,
+            server_binary: build
+                .as_ref()
+                .filter(|build| build.version == *version)
+                .map(|build| build.path.clone()),
             server_version: Some(version.to_string()),
             offline,
         };

@@ -88,7 +88,7 @@ impl Stage<'_> {
             }
         }
         let upgrades = &self.scenario.effects.servers;
-        let servers = Servers::find(setup, upgrades, settings.offline).await?;
+        let servers = Servers::find(setup, upgrades, settings).await?;
         let nodes: usize = setup.clusters().map(|cluster| cluster.nodes).sum();
         (self.listener).stage(&format!("starting {}", count(nodes as u64, "node")));
         // A test can add clients to a lab at any time.

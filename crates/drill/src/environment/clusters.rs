@@ -43,10 +43,15 @@ impl Servers {
     pub(crate) async fn find(
         setup: &Setup,
         upgrades: &BTreeSet<Version>,
-        offline: bool,
+        settings: &DrillSettings,
     ) -> Result<Self, String> {
+        let (selected, offline) = (&settings.server, settings.offline);
         let of_clusters = setup.clusters().flat_map(ClusterSpec::servers);
         let mut binaries = BTreeMap::new();
+        // The user's own build takes the place of the release with its version.
+        if selected.source != ServerSource::Image {
+            binaries.insert(selected.version.clone(), selected.clone());
+        }
         for version in upgrades.iter().chain(of_clusters) {
             if !binaries.contains_key(version) {
                 binaries.insert(version.clone(), find_server(version, offline).await?);
