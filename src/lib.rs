@@ -27,6 +27,8 @@ pub mod ui;
 
 mod deprecated;
 
+mod qualify;
+
 use lifeboat_drill::{drill, environment, restore_test, spec, steps};
 
 pub use deprecated::*;

@@ -14,6 +14,7 @@ mod notes;
 mod offline;
 mod online;
 mod period;
+mod qualify;
 mod repo;
 mod report;
 mod restore_test;
@@ -44,6 +45,7 @@ pub(crate) use online::{
     RestoreArgs, RestoreStream, RestoreSystem,
 };
 pub(crate) use period::Period;
+pub(crate) use qualify::Qualify;
 pub(crate) use repo::{FromRepo, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo};
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
@@ -135,6 +137,11 @@ pub(crate) enum Command {
     /// Run drills: break real clusters, recover them, and check what was lost
     #[command(subcommand)]
     Drill(Drill),
+    /// Try an upgrade of nats-server with your streams, and report new problems
+    ///
+    /// Five drills run on temporary clusters. A drill that does not pass is repeated, with and without the upgrade. The exit
+    /// code is 0 if no problem is new, 10 if one is, and 11 if that is unknown.
+    Qualify(Box<Qualify>),
     /// Start a cluster to break and repair step by step
     ///
     /// The steps of scenarios are commands too, such as `lifeboat lab kill n1`.

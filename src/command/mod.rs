@@ -77,6 +77,9 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Drill(Drill::Run(options)) => Box::pin(drill::run::run(options)).await,
         Command::Drill(Drill::Explore(options)) => Box::pin(drill::explore::run(options)).await,
         Command::Drill(drill) => Box::pin(unless_interrupted(run_drills(drill))).await,
+        Command::Qualify(options) => {
+            Box::pin(unless_interrupted(drill::qualify::run(*options))).await
+        }
         Command::Lab(lab) => Box::pin(run_lab(*lab)).await,
         Command::Servers(Servers::List { json }) => servers::list(json),
         Command::Servers(Servers::Fetch { versions }) => {

@@ -80,7 +80,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         head: head(run, &info, &timeline),
         body,
         script: None,
-        source: &run.directory,
+        source: Some(&run.directory),
     }
     .render()
 }

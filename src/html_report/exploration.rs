@@ -35,7 +35,7 @@ pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
         head,
         body,
         script: None,
-        source: path,
+        source: Some(path),
     }
     .render()
 }

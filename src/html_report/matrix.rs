@@ -44,7 +44,7 @@ pub(super) fn render(table: &Table, skipped: &[SkippedDrill], path: &Path) -> Ma
         head: head(table, &counts),
         body,
         script: Some(SCRIPT),
-        source: path,
+        source: Some(path),
     }
     .render()
 }

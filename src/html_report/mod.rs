@@ -23,6 +23,7 @@ mod matrix_cell;
 mod matrix_changes;
 mod metrics;
 mod plot_style;
+mod qualification;
 mod replicas;
 mod restore_test;
 mod step_chart;
@@ -33,6 +34,7 @@ mod timeline_panels;
 use std::path::{Path, PathBuf};
 
 pub use error::HtmlReportError;
+pub(crate) use qualification::qualification_html;
 
 use artifacts::Artifacts;
 

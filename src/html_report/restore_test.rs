@@ -54,7 +54,7 @@ pub(super) fn render(restore_test: &RestoreTest, path: &Path) -> Markup {
         head: head(restore_test),
         body,
         script: None,
-        source: path,
+        source: Some(path),
     }
     .render()
 }

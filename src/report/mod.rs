@@ -18,6 +18,7 @@ mod markdown;
 mod matrix;
 mod metrics;
 mod printable;
+pub(crate) mod qualification;
 mod reference;
 mod repository;
 mod restore_test;

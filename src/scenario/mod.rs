@@ -17,6 +17,6 @@ pub use lifeboat_drill::scenario::{
 pub(crate) use host_tools::warn_of_host_tools;
 pub(crate) use lifeboat_drill::scenario::{Control, load_unfinished};
 pub(crate) use starter::{
-    NEXT_OVERRIDES, OVERRIDES, ScriptLogin, StarterAccess, StarterFile, StarterRelease,
-    StoreLimits, System, release_files, starter_files,
+    NEXT_OVERRIDES, OVERRIDES, ScriptLogin, Stage, StarterAccess, StarterFile, StarterRelease,
+    StoreLimits, System, release_files, stage_file, starter_files,
 };

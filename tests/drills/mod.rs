@@ -19,6 +19,7 @@ mod limits;
 pub(crate) mod matrix;
 mod needs_containers;
 mod needs_helm;
+mod qualify;
 mod results;
 mod runbooks;
 mod scripts;

@@ -10,6 +10,7 @@ pub(super) mod merge;
 pub(super) mod negative_control;
 pub(super) mod overrides;
 mod partition_file;
+pub(super) mod qualify;
 pub(super) mod run;
 pub(super) mod scenarios;
 mod selection;

@@ -11,9 +11,9 @@ use crate::model::quote_path;
 use crate::scenario::StarterFile;
 
 /// The directory for the definitions of a live system.
-pub(super) const STREAMS: &str = "streams";
+pub(crate) const STREAMS: &str = "streams";
 
-pub(super) fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
+pub(crate) fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
     let mode = if file.text.starts_with("#!") {
         0o777
     } else {
@@ -22,19 +22,19 @@ pub(super) fn write(path: &Path, file: &StarterFile) -> io::Result<()> {
     create(path, &file.text, mode)
 }
 
-pub(super) fn create(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+pub(crate) fn create(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let mut opened = options.write(true).create_new(true).mode(mode).open(path)?;
     opened.write_all(text.as_bytes())
 }
 
-pub(super) fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {
+pub(crate) fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {
     let text = format!("cannot {verb} {}: {error}", path.display());
     Failure::new(Exit::Usage, text)
 }
 
 /// Returns the path of a file as seen from a directory, so that both can move to another machine together.
-pub(super) fn relative(file: &Path, directory: &Path) -> Result<String, Failure> {
+pub(crate) fn relative(file: &Path, directory: &Path) -> Result<String, Failure> {
     let resolve = |path: &Path| {
         path.canonicalize()
             .map_err(|error| cannot("read", path, &error))
@@ -51,10 +51,10 @@ pub(super) fn relative(file: &Path, directory: &Path) -> Result<String, Failure>
 }
 
 /// A directory that this command created. It is removed unless the command succeeds.
-pub(super) struct NewDirectory<'a>(Option<&'a Path>);
+pub(crate) struct NewDirectory<'a>(Option<&'a Path>);
 
 impl<'a> NewDirectory<'a> {
-    pub(super) fn create(path: &'a Path) -> Result<Self, Failure> {
+    pub(crate) fn create(path: &'a Path) -> Result<Self, Failure> {
         let parent = path.parent().map_or(Ok(()), fs::create_dir_all);
         match parent.and_then(|()| fs::create_dir(path)) {
             Ok(()) => Ok(Self(Some(path))),
@@ -70,7 +70,7 @@ impl<'a> NewDirectory<'a> {
         }
     }
 
-    pub(super) fn keep(mut self) {
+    pub(crate) fn keep(mut self) {
         self.0 = None;
     }
 }

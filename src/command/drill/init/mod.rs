@@ -1,13 +1,14 @@
 //! `drill init`: writes the first drills for the streams of a live system, or of files.
 
 mod access;
-mod files;
+pub(super) mod files;
 
 use std::path::Path;
 use std::sync::Arc;
 
 use lifeboat_archive::model::NameFilter;
 use lifeboat_engine::config_files::{SaveOptions, read_all, save};
+use lifeboat_engine::jetstream::Connection;
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use semver::Version;
@@ -42,18 +43,7 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
     let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
     if definitions.is_empty() && (names_system || options.helm_chart.is_none()) {
         let connection = connect::open(&options.connect).await?;
-        let what = SaveOptions {
-            names: NameFilter::from(&options.names),
-            data: false,
-            positions: false,
-        };
-        let saved = save(&connection, &path.join(STREAMS), &what, Arc::new(())).await?;
-        if saved.streams.is_empty() {
-            let text = "the account has no stream; choose another context, or pass --definitions";
-            return Err(Failure::new(Exit::Usage, text));
-        }
-        report_notes(&saved.notes);
-        missing = saved.missing;
+        missing = save_definitions(&connection, path, NameFilter::from(&options.names)).await?;
         version = version.or(connection.server_version());
         live = Some(LiveAccount {
             settings: connect::settings(&options.connect)?,
@@ -95,6 +85,26 @@ pub(crate) async fn run(options: DrillInit) -> Outcome {
     Ok(report_missing(&missing))
 }
 
+/// Saves the definitions of a live system below a directory. Returns what they lack.
+pub(super) async fn save_definitions(
+    connection: &Connection,
+    path: &Path,
+    names: NameFilter,
+) -> Result<Vec<String>, Failure> {
+    let what = SaveOptions {
+        names,
+        data: false,
+        positions: false,
+    };
+    let saved = save(connection, &path.join(STREAMS), &what, Arc::new(())).await?;
+    if saved.streams.is_empty() {
+        let text = "the account has no stream; choose another context, or pass --definitions";
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    report_notes(&saved.notes);
+    Ok(saved.missing)
+}
+
 /// Returns the files for drills on this machine, and the command that runs them.
 async fn for_servers(
     options: &DrillInit,
@@ -108,7 +118,17 @@ async fn for_servers(
         quote_path(path)
     );
     let store_limits = match server_config {
-        Some(file) => check_server_config(file, &version).await?,
+        Some(file) => {
+            check_server_config(
+                file,
+                &ServerArgs {
+                    server_binary: None,
+                    server_version: Some(version.to_string()),
+                    offline: false,
+                },
+            )
+            .await?
+        }
         None => StoreLimits::default(),
     };
     let system = System {
@@ -186,7 +206,10 @@ async fn add_overrides(chart: &mut Chart) -> Result<Vec<String>, Failure> {
 }
 
 /// Lets the server check the settings, as `drill check` does. Returns its store limits.
-async fn check_server_config(file: &Path, version: &Version) -> Result<StoreLimits, Failure> {
+pub(super) async fn check_server_config(
+    file: &Path,
+    wanted: &ServerArgs,
+) -> Result<StoreLimits, Failure> {
     if file
         .extension()
         .is_some_and(|extension| extension == "yaml" || extension == "yml")
@@ -199,12 +222,7 @@ async fn check_server_config(file: &Path, version: &Version) -> Result<StoreLimi
     }
     let invalid = |error| Failure::new(Exit::Usage, error);
     let config = ServerConfig::read(file).map_err(invalid)?;
-    let wanted = ServerArgs {
-        server_binary: None,
-        server_version: Some(version.to_string()),
-        offline: false,
-    };
-    match find_binary(&wanted).await {
+    match find_binary(wanted).await {
         Ok(server) => config.check(&server).await?,
         Err(error) => report_notes(&[format!(
             "the settings of {} are not checked: {error}",

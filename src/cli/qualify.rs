@@ -1,0 +1,46 @@
+//! Arguments of `qualify`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::connect::Connect;
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:
+  lifeboat qualify --to 2.14.6 --context prod
+  lifeboat qualify --from 2.12.8 --to ./nats-server --definitions streams/")]
+pub(crate) struct Qualify {
+    /// The version or the binary that you run [default: the version of the live system]
+    #[arg(long, value_name = "SERVER")]
+    pub from: Option<String>,
+    /// The version or the binary to upgrade to
+    #[arg(long, value_name = "SERVER")]
+    pub to: String,
+    /// Your streams and consumers; can be repeated [default: those of --context or --server, or else a standard account]
+    #[arg(long, value_name = "PATH")]
+    pub definitions: Vec<PathBuf>,
+    /// Take limits and timing from this nats-server configuration
+    #[arg(long, value_name = "FILE")]
+    pub server_config: Option<PathBuf>,
+    /// Account of that configuration whose limits apply [default: APP, or the only one with JetStream]
+    #[arg(long, value_name = "NAME", requires = "server_config")]
+    pub server_account: Option<String>,
+    /// New directory for the drills, their runs and the reports
+    #[arg(long, value_name = "DIR", default_value = "qualify")]
+    pub out: PathBuf,
+    /// Number of drills to run in parallel [default: what this machine can take]
+    #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..))]
+    pub jobs: Option<u8>,
+    /// Never download a server
+    #[arg(long)]
+    pub offline: bool,
+    /// Print the result as JSON
+    #[arg(long)]
+    pub json: bool,
+    /// Print log lines instead of live progress
+    #[arg(long)]
+    pub no_progress: bool,
+    #[command(flatten)]
+    pub connect: Connect,
+}

@@ -1,0 +1,290 @@
+//! Finds the servers and the streams of a qualification, and writes its drills.
+
+use std::path::{Path, PathBuf};
+
+use lifeboat_archive::model::{NameFilter, count};
+use lifeboat_harness::ServerBinary;
+use semver::Version;
+
+use super::super::init::files::{STREAMS, relative};
+use super::super::init::{check_server_config, save_definitions};
+use super::super::scenarios::find_binary;
+use crate::cli::{Qualify, ServerArgs};
+use crate::command::report_files::write_atomically;
+use crate::command::{Failure, connect};
+use crate::environment::check_configs;
+use crate::exit::Exit;
+use crate::model::quote_path;
+use crate::qualify::Account;
+use crate::scenario::{Source, Stage, StarterAccess, StoreLimits, System, stage_file};
+
+pub(super) struct Plan {
+    pub(super) old: Version,
+    pub(super) new: Version,
+    pub(super) account: Account,
+    pub(super) stages: Vec<PlannedStage>,
+    /// What is not tried.
+    pub(super) notes: Vec<String>,
+}
+
+pub(super) struct PlannedStage {
+    pub(super) stage: Stage,
+    pub(super) upgraded: PlannedDrill,
+    pub(super) control: PlannedDrill,
+}
+
+pub(super) struct PlannedDrill {
+    pub(super) source: Source,
+    /// The drill takes any other version from the releases.
+    pub(super) server: Server,
+}
+
+impl PlannedDrill {
+    pub(super) fn command(&self) -> String {
+        let build = self
+            .server
+            .request
+            .server_binary
+            .as_deref()
+            .map(|path| format!(" --server-binary {}", quote_path(path)));
+        format!(
+            "lifeboat drill run {}{}",
+            quote_path(&self.source.path),
+            build.unwrap_or_default()
+        )
+    }
+}
+
+/// One side of the upgrade.
+#[derive(Clone)]
+pub(super) struct Server {
+    request: ServerArgs,
+    pub(super) binary: ServerBinary,
+}
+
+impl Server {
+    async fn find(name: &str, offline: bool) -> Result<Self, Failure> {
+        let is_path = name.contains('/') || Path::new(name).is_file();
+        let request = ServerArgs {
+            server_binary: is_path.then(|| std::path::absolute(name)).transpose()?,
+            server_version: (!is_path).then(|| name.to_owned()),
+            offline,
+        };
+        Ok(Self {
+            binary: find_binary(&request).await?,
+            request,
+        })
+    }
+
+    fn is_own_build(&self) -> bool {
+        self.request.server_binary.is_some()
+    }
+}
+
+impl Plan {
+    pub(super) async fn write(options: &Qualify) -> Result<Self, Failure> {
+        let Input {
+            paths,
+            from,
+            mut notes,
+        } = Input::read(options).await?;
+        let account = Account::read(&paths).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let writer = Writer::new(options, &from).await?;
+
+        let distinct = account.clone().distinct();
+        if let equal @ 1.. = account.names().len() - distinct.names().len() {
+            notes.push(format!(
+                "{} with the same settings as a tried one",
+                count(equal as u64, "stream")
+            ));
+        }
+        let mut stages = Vec::new();
+        for stage in Stage::ALL {
+            let tried = distinct.surviving(stage);
+            let cleared = Vec::from_iter(&distinct.names() - &tried.names()).join(", ");
+            if !cleared.is_empty() {
+                notes.push(format!(
+                    "{cleared} in the drill {}, whose restarts clear memory storage",
+                    stage.name()
+                ));
+            }
+            match writer.write_stage(stage, &tried).await? {
+                Some(planned) => stages.push(planned),
+                None => notes.push(format!(
+                    "the drill {}, which none of the streams fits",
+                    stage.name()
+                )),
+            }
+        }
+
+        let streams = stages
+            .last()
+            .into_iter()
+            .flat_map(|planned| &planned.upgraded.source.scenario.setup.streams);
+        notes.extend(streams.filter(|stream| stream.has_gaps()).map(|stream| {
+            format!(
+                "some checks of {}; `lifeboat drill check` says which",
+                stream.name
+            )
+        }));
+        Ok(Self {
+            old: writer.old.binary.version,
+            new: writer.new.binary.version,
+            account,
+            stages,
+            notes,
+        })
+    }
+}
+
+/// The definitions and the old server, from the options or from a live system.
+struct Input {
+    paths: Vec<PathBuf>,
+    from: String,
+    notes: Vec<String>,
+}
+
+impl Input {
+    async fn read(options: &Qualify) -> Result<Self, Failure> {
+        let (mut paths, mut from, mut notes) = (
+            options.definitions.clone(),
+            options.from.clone(),
+            Vec::new(),
+        );
+        let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
+        if names_system && (paths.is_empty() || from.is_none()) {
+            let connection = connect::open(&options.connect).await?;
+            from = from.or(connection
+                .server_version()
+                .map(|version| version.to_string()));
+            if paths.is_empty() {
+                notes = save_definitions(&connection, &options.out, NameFilter::default()).await?;
+                paths.push(options.out.join(STREAMS));
+            }
+        } else if paths.is_empty() {
+            let standard = options.out.join("standard.json");
+            write_atomically(&standard, Account::STANDARD)?;
+            paths.push(standard);
+            notes.push(String::from(
+                "your own streams; pass --context or --definitions",
+            ));
+        }
+        let from = from.ok_or_else(|| {
+            Failure::new(
+                Exit::Usage,
+                "the version that you run is unknown; pass --from, or --context",
+            )
+        })?;
+        Ok(Self { paths, from, notes })
+    }
+}
+
+struct Writer<'a> {
+    options: &'a Qualify,
+    old: Server,
+    new: Server,
+    store_limits: StoreLimits,
+}
+
+impl<'a> Writer<'a> {
+    async fn new(options: &'a Qualify, from: &str) -> Result<Self, Failure> {
+        let old = Server::find(from, options.offline).await?;
+        let new = Server::find(&options.to, options.offline).await?;
+        // Scenarios name their servers by version, and a run takes one binary.
+        let is_ambiguous =
+            old.binary.version == new.binary.version || (old.is_own_build() && new.is_own_build());
+        if is_ambiguous && old.binary.sha256 != new.binary.sha256 {
+            let text = "only one of --from and --to can be a binary, and the other has to be a release with another version";
+            return Err(Failure::new(Exit::Usage, text));
+        }
+        let store_limits = match &options.server_config {
+            Some(file) => check_server_config(file, &old.request).await?,
+            None => StoreLimits::default(),
+        };
+        Ok(Self {
+            options,
+            old,
+            new,
+            store_limits,
+        })
+    }
+
+    async fn write_stage(
+        &self,
+        stage: Stage,
+        account: &Account,
+    ) -> Result<Option<PlannedStage>, Failure> {
+        if account.names().is_empty() {
+            return Ok(None);
+        }
+        write_atomically(
+            &self.options.out.join(definitions_of(stage)),
+            &account.definitions(),
+        )?;
+        let upgraded = self.write_drill(stage, &self.new, "")?;
+        let control = self.write_drill(stage, &self.old, "control-")?;
+        let Some((upgraded, control)) = upgraded.zip(control) else {
+            return Ok(None);
+        };
+        check_configs(
+            &upgraded.source.scenario.setup,
+            &self.new.binary,
+            self.options.offline,
+        )
+        .await?;
+        Ok(Some(PlannedStage {
+            stage,
+            upgraded,
+            control,
+        }))
+    }
+
+    fn write_drill(
+        &self,
+        stage: Stage,
+        target: &Server,
+        prefix: &str,
+    ) -> Result<Option<PlannedDrill>, Failure> {
+        let Qualify {
+            out,
+            server_config,
+            server_account,
+            ..
+        } = self.options;
+        let system = System {
+            access: StarterAccess {
+                account: server_account.clone(),
+                ..StarterAccess::default()
+            },
+            definitions: vec![definitions_of(stage)],
+            server_config: server_config
+                .as_deref()
+                .map(|file| relative(file, out))
+                .transpose()?,
+            store_limits: self.store_limits,
+            version: target.binary.version.clone(),
+            upgrade: (
+                self.old.binary.version.clone(),
+                target.binary.version.clone(),
+            ),
+        };
+        let Some(file) = stage_file(stage, &system, out)? else {
+            return Ok(None);
+        };
+        let path = out.join(format!("{prefix}{}", file.name));
+        write_atomically(&path, &file.text)?;
+        let server = if self.old.is_own_build() {
+            &self.old
+        } else {
+            target
+        };
+        Ok(Some(PlannedDrill {
+            source: Source::parse(&path, file.text)?,
+            server: server.clone(),
+        }))
+    }
+}
+
+fn definitions_of(stage: Stage) -> String {
+    format!("{}.json", stage.name())
+}

@@ -1,0 +1,199 @@
+//! The streams and consumers with which an upgrade is tried.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use lifeboat_archive::model::upstreams;
+use lifeboat_engine::config_files::{ConfigFilesError, read_all};
+use serde_json::{Map, Value, json};
+
+use crate::scenario::Stage;
+
+pub(super) type Config = Map<String, Value>;
+
+/// The fields that only name something. Their number matters, such as that of the filters, but not their text.
+const LABELS: [&str; 9] = [
+    "name",
+    "durable_name",
+    "description",
+    "metadata",
+    "subjects",
+    "filter_subject",
+    "filter_subjects",
+    "deliver_subject",
+    "deliver_group",
+];
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Account {
+    pub(super) streams: BTreeMap<String, Stream>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Stream {
+    pub(super) config: Config,
+    consumers: Vec<Config>,
+}
+
+impl Account {
+    /// The definitions of an account with each kind of stream that all supported servers have.
+    pub(crate) const STANDARD: &str = include_str!("standard.json");
+
+    pub(crate) fn read(paths: &[PathBuf]) -> Result<Self, ConfigFilesError> {
+        let saved = read_all(paths)?;
+        let streams = saved.streams().map(|(name, config)| {
+            (
+                name.to_owned(),
+                Stream {
+                    config,
+                    consumers: Vec::new(),
+                },
+            )
+        });
+        let mut streams = BTreeMap::from_iter(streams);
+        for (stream, _, config) in saved.consumers() {
+            if let Some(stream) = streams.get_mut(stream) {
+                stream.consumers.push(config);
+            }
+        }
+        Ok(Self { streams })
+    }
+
+    pub(crate) fn names(&self) -> BTreeSet<String> {
+        self.streams.keys().cloned().collect()
+    }
+
+    /// Keeps one of the streams that differ only in their names and subjects, and the streams that it copies.
+    pub(crate) fn distinct(mut self) -> Self {
+        let mut forms = BTreeSet::new();
+        let firsts = self
+            .streams
+            .iter()
+            .filter(|(_, stream)| forms.insert(self.form_of(stream)));
+        let mut open = Vec::from_iter(firsts.map(|(name, _)| name.as_str()));
+        let mut kept = BTreeSet::new();
+        while let Some(name) = open.pop() {
+            if let Some(stream) = self.streams.get(name)
+                && kept.insert(name.to_owned())
+            {
+                open.extend(upstreams(&stream.config));
+            }
+        }
+        self.streams.retain(|name, _| kept.contains(name));
+        self
+    }
+
+    fn form_of(&self, stream: &Stream) -> String {
+        let form = |config: &Config| without_labels(&json!(config)).to_string();
+        let consumers = BTreeSet::from_iter(stream.consumers.iter().map(form));
+        let copied = Vec::from_iter(upstreams(&stream.config).map(|name| {
+            self.streams
+                .get(name)
+                .map(|upstream| form(&upstream.config))
+        }));
+        json!([form(&stream.config), consumers, copied]).to_string()
+    }
+
+    /// Leaves out what the restarts of a stage clear on every version, because it is in memory.
+    pub(crate) fn surviving(&self, stage: Stage) -> Self {
+        let is_cleared = |replicas: u64| match stage {
+            Stage::MixedVersions | Stage::WayBack => replicas < 3,
+            Stage::DaysAfter => true,
+            Stage::OldBackup | Stage::NewBackup => false,
+        };
+        let replicas_of = |config: &Config| {
+            config
+                .get("num_replicas")
+                .and_then(Value::as_u64)
+                .filter(|replicas| *replicas > 0)
+        };
+
+        let mut streams = self.streams.clone();
+        streams.retain(|_, stream| {
+            let replicas = replicas_of(&stream.config).unwrap_or(1);
+            stream.consumers.retain(|consumer| {
+                consumer.get("mem_storage") != Some(&json!(true))
+                    || !is_cleared(replicas_of(consumer).unwrap_or(replicas))
+            });
+            stream.config.get("storage") != Some(&json!("memory")) || !is_cleared(replicas)
+        });
+        loop {
+            let is_left_out =
+                |name: &str| self.streams.contains_key(name) && !streams.contains_key(name);
+            let orphan = streams
+                .iter()
+                .find(|(_, stream)| upstreams(&stream.config).any(is_left_out));
+            let Some(name) = orphan.map(|(name, _)| name.clone()) else {
+                return Self { streams };
+            };
+            streams.remove(&name);
+        }
+    }
+
+    /// Returns a file for the `definitions` of a scenario.
+    pub(crate) fn definitions(&self) -> String {
+        let entries = self.streams.iter().flat_map(|(name, stream)| {
+            let consumers = stream
+                .consumers
+                .iter()
+                .map(move |config| json!({ "stream_name": name, "config": config }));
+            [json!(stream.config)].into_iter().chain(consumers)
+        });
+        format!("{:#}\n", Value::from_iter(entries))
+    }
+}
+
+fn without_labels(value: &Value) -> Value {
+    match value {
+        Value::Array(items) => items.iter().map(without_labels).collect(),
+        Value::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(key, value)| match LABELS.contains(&key.as_str()) {
+                    true => (key, json!(value.as_array().map(Vec::len))),
+                    false => (key, without_labels(value)),
+                });
+            json!(BTreeMap::from_iter(fields))
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.clone(),
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    pub(crate) fn account(streams: &Value) -> Account {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), streams.to_string()).unwrap();
+        Account::read(&[file.path().to_owned()]).unwrap()
+    }
+
+    #[test]
+    fn equal_streams_are_tried_once_and_copies_keep_their_upstreams() {
+        let mut streams = Vec::from_iter((100..600).map(
+            |number| json!({ "name": format!("S{number}"), "subjects": [format!("s.{number}")] }),
+        ));
+        streams.push(json!({ "name": "COPY", "mirror": { "name": "S300" } }));
+        streams.push(json!({ "name": "SMALL", "subjects": ["small"], "max_msgs": 5 }));
+        streams.push(json!({ "stream_name": "S400", "config": { "durable_name": "reader" } }));
+        assert_eq!(
+            Vec::from_iter(account(&json!(streams)).distinct().names()),
+            ["COPY", "S100", "S300", "S400", "SMALL"]
+        );
+    }
+
+    #[test]
+    fn a_crash_of_all_servers_is_tried_without_memory_streams() {
+        let account = account(&json!([
+            { "name": "CACHE", "storage": "memory", "num_replicas": 3 },
+            { "name": "COPY", "mirror": { "name": "CACHE" } },
+            { "name": "ORDERS" },
+        ]));
+        assert_eq!(
+            Vec::from_iter(account.surviving(Stage::DaysAfter).names()),
+            ["ORDERS"]
+        );
+        assert_eq!(account.surviving(Stage::WayBack).names(), account.names());
+    }
+}

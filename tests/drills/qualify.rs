@@ -1,0 +1,137 @@
+//! `qualify` rejects a build that loses data, and accepts a release.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use serde_json::{Value, json};
+
+use crate::support::Lifeboat;
+
+/// One replica needs one server, and so no elections.
+const STREAMS: &str = r#"[
+  { "name": "A", "subjects": ["a"], "num_replicas": 1 },
+  { "name": "B", "subjects": ["b"], "num_replicas": 1 }
+]"#;
+
+fn qualify(lifeboat: &Lifeboat, to: &str, code: i32) -> Value {
+    let streams = lifeboat.scenario("streams.json", STREAMS);
+    let arguments = [
+        "qualify",
+        "--from",
+        "2.14.6",
+        "--to",
+        to,
+        "--definitions",
+        &streams,
+        "--json",
+        "--jobs",
+        "4",
+    ];
+    lifeboat.call(&arguments).expect_code(code).json()
+}
+
+/// Writes a build of 2.15.1 that runs a command before it starts as a node. `$store` is the directory of its data.
+fn write_build(lifeboat: &Lifeboat, command: &str) -> String {
+    let release = lifeboat
+        .call(&["servers", "fetch", "2.15.1"])
+        .expect_code(0)
+        .stdout;
+    let script = format!(
+        r#"#!/bin/sh
+for file; do [ ! -f "$file" ] || store=$(sed -n 's/^ *store_dir: "\(.*\)"/\1/p' "$file"); done
+[ -z "$store" ] || {command}
+exec '{}' "$@"
+"#,
+        release.trim()
+    );
+    let path = lifeboat.home.path().join("build");
+    fs::write(&path, script).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
+    path.display().to_string()
+}
+
+#[test]
+fn a_sound_upgrade_passes_with_all_reports() {
+    let lifeboat = Lifeboat::new();
+    let answer = qualify(&lifeboat, "2.15.1", 0);
+    let stages = answer["stages"].as_array().unwrap();
+    assert!(
+        stages.len() == 4 && stages.iter().all(|stage| stage["verdict"] == "pass"),
+        "{answer}"
+    );
+    assert_eq!(
+        answer["notes"][0],
+        "1 stream with the same settings as a tried one"
+    );
+    for file in ["report.md", "report.html", "junit.xml"] {
+        let report = fs::read_to_string(lifeboat.home.path().join("qualify").join(file)).unwrap();
+        assert!(report.contains("2.14.6 to 2.15.1"), "{report}");
+    }
+    let _valid = lifeboat
+        .call(&["drill", "check", "qualify/way-back.toml"])
+        .expect_code(0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_build_that_drops_old_blocks_is_rejected() {
+    let lifeboat = Lifeboat::new();
+    let build = write_build(
+        &lifeboat,
+        r#"rm -f "$store"/jetstream/APP/streams/A/msgs/*"#,
+    );
+    let answer = qualify(&lifeboat, &build, 10);
+    let stage = &answer["stages"][0];
+    assert_eq!(
+        (&stage["verdict"], &stage["control"]),
+        (&json!("new-problem"), &json!(["pass", "pass", "pass"])),
+        "{answer}"
+    );
+    assert!(
+        stage["findings"][0]
+            .to_string()
+            .contains("stream A: no replica stores"),
+        "{stage}"
+    );
+    assert!(
+        stage["repeat"].to_string().contains("--server-binary"),
+        "{stage}"
+    );
+}
+
+#[test]
+fn a_matrix_runs_the_users_build() {
+    let lifeboat = Lifeboat::new();
+    let build = write_build(&lifeboat, r#"touch "$0.started""#);
+    let mut matrix = lifeboat.command(&[
+        "drill",
+        "matrix",
+        "nats-6778-purged-then-killed",
+        "--server-version",
+        "2.15.1",
+        "--out",
+        "m",
+    ]);
+    let output = matrix.env("LIFEBOAT_SERVER", &build).output().unwrap();
+    assert!(
+        fs::exists(format!("{build}.started")).unwrap(),
+        "{output:?}"
+    );
+}
+
+#[test]
+fn a_wrong_argument_leaves_nothing() {
+    let lifeboat = Lifeboat::new();
+    let build = write_build(&lifeboat, "true");
+    for (arguments, text) in [
+        (&["--to", "2.15.1"][..], "pass --from"),
+        (&["--from", "2.15.1", "--to", &build], "another version"),
+    ] {
+        let error = lifeboat
+            .call(&[&["qualify"], arguments].concat())
+            .expect_code(2)
+            .stderr;
+        assert!(error.contains(text), "{error}");
+        assert!(!lifeboat.home.path().join("qualify").exists());
+    }
+}
