@@ -204,12 +204,13 @@ impl Fleet<'_> {
                 ),
             )
         }));
-        steps.extend((self.nodes > 1).then(|| {
-            step(
-                "Each server takes a snapshot once a minute.",
+        if self.nodes > 1 {
+            steps.push(step("", "meta_snapshot = {}"));
+            steps.push(step(
+                "The other servers take their snapshots within a minute.",
                 "run = \"65s\"",
-            )
-        }));
+            ));
+        }
 
         steps.extend([
             step(
