@@ -25,6 +25,8 @@ use crate::scenario::Catalog;
 struct RunInfo {
     scenario: String,
     server: String,
+    /// The versions that the nodes ran.
+    versions: String,
     server_sha256: String,
     runtime: String,
     seed: u64,
@@ -33,14 +35,17 @@ struct RunInfo {
 
 /// Renders the report.
 pub(super) fn render(run: &RunArtifacts) -> Markup {
-    let info = run_info(run);
     let index = HistoryIndex::new(&run.events);
+    let info = run_info(run, &index.server_versions);
     let timeline = Timeline::new(&run.events, run.scenario.as_ref());
     let cluster = ClusterTimeline::new(&run.events, timeline.end);
     let started_at = parse_time(&info.started_at);
     let record = run.record.as_ref();
     let result = record.map_or("no result", |record| record.result().name());
-    let title = format!("{} on nats-server {}: {result}", info.scenario, info.server);
+    let title = format!(
+        "{} on nats-server {}: {result}",
+        info.scenario, info.versions
+    );
     let summary = record.map(headline);
     let rules = run.scenario.as_ref().map(rules);
     let model = rules.as_ref().map(|rules| Model::new(rules, &index));
@@ -93,7 +98,7 @@ fn ready_us(events: &[TimedEvent]) -> Option<u64> {
 
 /// Returns the parameters from the first event of the history. Without it, the scenario's name defaults to the name of
 /// the directory.
-fn run_info(run: &RunArtifacts) -> RunInfo {
+fn run_info(run: &RunArtifacts, versions: &[String]) -> RunInfo {
     let started = run.events.iter().find_map(|event| {
         let Event::DrillStarted {
             scenario,
@@ -109,6 +114,11 @@ fn run_info(run: &RunArtifacts) -> RunInfo {
         Some(RunInfo {
             scenario: scenario.clone(),
             server: server.clone(),
+            versions: if versions.is_empty() {
+                server.clone()
+            } else {
+                versions.join(", ")
+            },
             server_sha256: server_sha256.clone(),
             runtime: runtime.clone(),
             seed: *seed,
@@ -142,7 +152,7 @@ fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
         }
         @if let Some(note) = port_forward_note(&info.runtime) { p .muted { (note) } }
         dl .facts {
-            (fact("Server", &html! { "nats-server " (info.server) }))
+            (fact("Server", &html! { "nats-server " (info.versions) }))
             (fact("Runtime", &html! { (info.runtime) }))
             (fact("Started", &html! { time datetime=(info.started_at) { (date(&info.started_at)) } }))
             (fact("Duration", &html! { (seconds(elapsed)) }))

@@ -88,6 +88,9 @@ pub(crate) struct RunOutput {
     /// The command of a step from which the failures follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cause: Option<RunbookFailure>,
+    /// The versions that the nodes ran, in order. `server` is the selected one, which a scenario can override.
+    #[serde(default)]
+    servers: Vec<String>,
 }
 
 impl RunOutput {
@@ -100,6 +103,7 @@ impl RunOutput {
             delivery: details.delivery,
             coverage: details.coverage,
             cause: details.cause,
+            servers: details.servers,
         }
     }
 }

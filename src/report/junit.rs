@@ -90,6 +90,7 @@ fn test_case(run: &RunRecord) -> TestCase {
     for name in ["artifacts", OLD_ARTIFACTS_PROPERTY] {
         case.add_property(Property::new(name, run.artifacts.display().to_string()));
     }
+    case.add_property(Property::new("servers", run.versions()));
     case.add_property(Property::new("server_sha256", run.server_sha256.clone()));
     if let Some(cause) = run.expected.cause() {
         case.add_property(Property::new("known_failure", cause));

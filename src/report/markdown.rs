@@ -38,7 +38,7 @@ pub(crate) fn markdown_with_skipped(runs: &[RunRecord], skipped: &[SkippedDrill]
     );
     let gaps = runs.iter().flat_map(|run| {
         let gaps = unchecked(run, &Details::read(&run.artifacts).coverage).into_iter();
-        gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.server))
+        gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.versions()))
     });
     parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
     for run in runs.iter().filter(|run| !run.is_as_expected()) {
@@ -63,7 +63,7 @@ pub(crate) fn markdown_with_skipped(runs: &[RunRecord], skipped: &[SkippedDrill]
         parts.push(format!(
             "**{} on {}**: {}, {}:\n\n{}",
             escape(&run.scenario),
-            escape(&run.server),
+            escape(&run.versions()),
             run.result(),
             escape(&run.difference()),
             lines.join("\n")

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::finding::CheckReport;
+use super::verdict::Details;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 
 /// One run of a drill.
@@ -19,7 +20,7 @@ pub struct RunRecord {
     pub drill_digest: String,
     /// Start time (RFC 3339).
     pub began_at: String,
-    /// Version of the server.
+    /// The selected server version. A scenario can give its nodes other versions.
     pub server: String,
     /// SHA-256 of the server binary.
     pub server_sha256: String,
@@ -41,6 +42,17 @@ impl RunRecord {
     /// Returns the result of the run.
     pub fn result(&self) -> TestResult {
         self.report.result
+    }
+
+    /// Names the versions that the nodes ran, such as `2.12.4, 2.12.5`.
+    #[doc(hidden)]
+    pub fn versions(&self) -> String {
+        let versions = Details::read(&self.artifacts).servers;
+        if versions.is_empty() {
+            self.server.clone()
+        } else {
+            versions.join(", ")
+        }
     }
 
     /// Whether the result is the expected one.

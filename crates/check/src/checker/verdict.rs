@@ -39,6 +39,9 @@ pub struct Details {
     pub coverage: Vec<Coverage>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<RunbookFailure>,
+    /// The versions that the nodes ran.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub servers: Vec<String>,
 }
 
 impl Details {
@@ -84,6 +87,7 @@ pub fn judge(model: &Model<'_>) -> Checked {
             delivery,
             coverage,
             cause,
+            servers: model.index.server_versions.clone(),
         },
     )
 }

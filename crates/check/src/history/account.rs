@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::cluster::ClusterState;
 use super::command::CommandRecord;
 use super::outcome::PubAck;
 use super::service::ServiceFact;
@@ -171,6 +172,15 @@ pub enum AccountFact {
     /// The command of a step has ended.
     #[doc(hidden)]
     Command(Box<CommandRecord>),
+    /// The cluster that the drill leaves. Recorded only if all steps succeeded.
+    #[doc(hidden)]
+    FinalCluster(Box<ClusterState>),
+    /// The scenario accepts unhealthy servers at its end.
+    #[doc(hidden)]
+    UnhealthyAllowed,
+    /// A node runs a version that none has run before.
+    #[doc(hidden)]
+    ServerVersion { version: String },
 }
 
 /// A stream as the scenario declares it, changed by its steps and its expectations.

@@ -4,6 +4,7 @@ mod account;
 mod app;
 mod bucket;
 mod client;
+mod cluster;
 mod command;
 mod disk;
 mod event;
@@ -44,6 +45,7 @@ pub use timed_event::TimedEvent;
 #[doc(hidden)]
 pub use {
     app::{AppReset, NO_RESPONDERS},
+    cluster::{ClusterState, GroupName, ReplicaReport, Shortfall},
     command::{Clue, CommandRecord, Denial},
     service::ServiceFact,
 };

@@ -58,7 +58,7 @@ findings! {
     ReplicaDivergence, "replica-divergence", No,
         "Replicas hold different messages. Which ones a client reads depends on the leader.";
     ReplicaCount, "replica-count", No,
-        "The stream has fewer replicas than configured, so it tolerates fewer failures.";
+        "A stream or consumer has fewer replicas than configured, so it tolerates fewer failures.";
     MirrorBehind, "mirror-behind", No,
         "A mirror, or a stream with sources, lacks messages that its upstream holds.";
     Damaged, "damaged", Always,
@@ -96,7 +96,7 @@ findings! {
     Misconfigured, "misconfigured", No,
         "The configuration of a stream or consumer differs from the one that the scenario and its steps intend.";
     Unusable, "unusable", No,
-        "A stream rejects new messages at the end of the drill, although its configuration allows them.";
+        "A stream rejects new messages at the end of the drill, although its configuration allows them. Or a server still fails its health check.";
     SequenceReused, "sequence-reused", UnlessLossExpected,
         "A stream acknowledged the same sequence for two messages, without a restore or an expected loss. Clients that remember a sequence skip messages.";
     Undeclared, "undeclared", No,

@@ -7,6 +7,7 @@ mod account_read;
 mod app_end;
 mod app_streams;
 mod cleanup;
+mod cluster_read;
 mod consumer_probe;
 mod drain;
 mod final_read;

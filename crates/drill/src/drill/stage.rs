@@ -10,6 +10,7 @@ use super::account_probe::probe_account;
 use super::account_read::read_account;
 use super::app_end::finish_apps;
 use super::app_streams::read_app_streams;
+use super::cluster_read::{read_cluster, save_monitoring};
 use super::drain::drain_consumers;
 use super::final_read::SettledStream;
 use super::script::Script;
@@ -124,6 +125,7 @@ impl Stage<'_> {
             .map(|stream| Publisher::new(recorder.for_stream(stream), stream, setup.workload))
             .collect();
         let context = DrillContext::new(setup, clusters, artifacts, recorder, publishers);
+        context.record_versions().await;
         // Errors do not end the drill: the logs are still copied, and the disks are read.
         let abort = |reason| history.record(Event::DrillAborted { reason });
         let has_other_clients =
@@ -146,6 +148,15 @@ impl Stage<'_> {
         for stream in (streams.iter()).filter(|one| !one.is_missing && !is_on_disks(one)) {
             replica_read_api::read(&context, &stream.spec.name, &stream.nodes).await;
         }
+        if context.cluster().check_alive().await.is_ok() {
+            Box::pin(read_cluster(
+                &context,
+                &streams,
+                self.scenario.expect.allows_unhealthy,
+            ))
+            .await;
+        }
+        Box::pin(save_monitoring(&context)).await;
         let probes = Box::pin(probe_account(&context, &streams, &correct)).await;
         // A server that exited on its own was not part of the scenario.
         check_exits(&context).await.unwrap_or_else(abort);
@@ -235,6 +246,7 @@ async fn run_script(
         never = Box::pin(context.serve_faults()) => never,
     };
     context.cancel_transfers();
+    Box::pin(save_monitoring(context)).await;
     // The other replicas often hang too, and would not shut down.
     let running = context.cluster().running().into_iter();
     for running in running.filter(|_| !context.setup.is_on_kubernetes()) {

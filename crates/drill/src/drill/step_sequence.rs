@@ -83,6 +83,7 @@ pub(super) async fn run_step(
     context.outside.lock().is_step_failing = step.must_fail();
     let mut outcome = step.run(context).await;
     context.outside.lock().is_step_failing = false;
+    context.record_versions().await;
     if step.must_fail() {
         outcome = match outcome {
             Ok(()) => Err(failed("it succeeded, but the servers have to reject it")),

@@ -8,8 +8,11 @@ use serde::Serialize;
 
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::{Details, RunRecord};
+use crate::model::TestResult;
 use crate::spec::{DEFINITIONS_COPY, Setup};
 use lifeboat_check::format::as_result;
+
+const MONITORING: &str = "monitoring";
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -68,6 +71,20 @@ impl Artifacts {
     /// Logs and configurations of the nodes.
     pub(crate) fn nodes(&self) -> PathBuf {
         self.root.join("nodes")
+    }
+
+    /// Writes the response of a monitoring endpoint, such as `jsz`.
+    pub(crate) fn write_monitoring(
+        &self,
+        node: &str,
+        endpoint: &str,
+        response: &impl Serialize,
+    ) -> Result<(), ArtifactsError> {
+        let directory = self.root.join(MONITORING);
+        let path = directory.join(format!("{node}-{endpoint}.json"));
+        fs::create_dir_all(directory)
+            .and_then(|()| write_json(&path, response))
+            .map_err(ArtifactsError::at(&path))
     }
 
     /// The goroutine stacks of a server that hangs.
@@ -143,7 +160,11 @@ impl Artifacts {
         if !record.is_as_expected() {
             return Ok(());
         }
-        for name in ["stores", "backups", "repository", "copies", "work"] {
+        let monitoring = (record.result() == TestResult::Pass).then_some(MONITORING);
+        for name in ["stores", "backups", "repository", "copies", "work"]
+            .into_iter()
+            .chain(monitoring)
+        {
             let path = self.root.join(name);
             match fs::remove_dir_all(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -42,6 +42,8 @@ pub(crate) struct DrillContext<'a> {
     pub(super) observation: tokio::sync::Mutex<Observed>,
     /// The panics of servers that were recorded, each with its node.
     panics: Locked<BTreeSet<(String, String)>>,
+    /// The server versions that were recorded.
+    pub(super) versions: Locked<BTreeSet<String>>,
     changes: AtomicU64,
 }
 
@@ -92,6 +94,7 @@ impl<'a> DrillContext<'a> {
             outside: Locked::default(),
             observation: tokio::sync::Mutex::default(),
             panics: Locked::default(),
+            versions: Locked::default(),
             changes: AtomicU64::new(0),
         }
     }

@@ -58,9 +58,9 @@ pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
 pub(crate) use intent::changed_fields;
 pub(crate) use observation::{
-    check_complete, has_copied_all, have_same_end, holders, is_caught_up, is_complete,
-    is_on_no_server, leader_state, newest_in_first_cluster, replicas_complete, replicas_equal,
-    running_members,
+    JSZ, check_complete, has_copied_all, have_same_end, holders, is_caught_up, is_complete,
+    is_on_no_server, leader_state, newest_in_first_cluster, read_cluster_state,
+    read_replica_reports, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use operation::Operation;
 pub(crate) use patience::wait_at_most;

@@ -31,6 +31,8 @@ pub(crate) struct ExpectTable {
     /// Number of replicas of every stream at the end [default: as configured]
     #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     pub(crate) replicas: Option<At<u64>>,
+    /// Whether the running servers have to be healthy at the end, and have all their streams and consumers [default: true]
+    healthy: Option<bool>,
     /// Longest time from the first fault until streams, consumers and applications work again
     recovery_time: Option<At<Time>>,
     /// Longest time without an acknowledged message
@@ -171,6 +173,7 @@ pub struct Expectations {
     pub(crate) max_destroyed: Option<u64>,
     delivery: Option<DeliveryGuarantee>,
     allows_repeats: bool,
+    pub(crate) allows_unhealthy: bool,
     /// Set if everything has to be checked but these streams.
     must_check_except: Option<Vec<String>>,
     /// With fewer acknowledged messages the result is inconclusive.
@@ -218,6 +221,7 @@ impl ExpectTable {
             delivery: self.delivery,
             allows_repeats: self.repeats == Repeats::Any
                 || self.delivery == Some(DeliveryGuarantee::AtLeastOnce),
+            allows_unhealthy: self.healthy == Some(false),
             must_check_except: match &self.unchecked {
                 None | Some(Unchecked::Word(UncheckedWord::Anything)) => None,
                 Some(Unchecked::Word(UncheckedWord::Nothing)) => Some(Vec::new()),
@@ -242,6 +246,8 @@ impl Expectations {
             (self.min_acknowledged == 0).then_some(AccountFact::Service(ServiceFact::IdleAllowed)),
             (self.max_destroyed).map(|messages| AccountFact::MaxDestroyed { messages }),
             self.allows_repeats.then_some(AccountFact::RepeatsAllowed),
+            self.allows_unhealthy
+                .then_some(AccountFact::UnhealthyAllowed),
             (self.must_check_except.clone()).map(|except| AccountFact::MustCheck { except }),
         ];
         facts.into_iter().flatten()

@@ -16,7 +16,9 @@ pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
     let paragraph = |app: &AppMetrics| {
         let mut lines = vec![format!(
             "{} on {}: app {}",
-            run.scenario, run.server, app.name
+            run.scenario,
+            run.versions(),
+            app.name
         )];
         let mut answers = app_answers(app);
         if has_other_losses {

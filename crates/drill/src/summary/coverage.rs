@@ -25,7 +25,7 @@ pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
         format!(
             "{} on {}: {title}\n  {}",
             run.scenario,
-            run.server,
+            run.versions(),
             lines.join("\n  ")
         )
     });

@@ -9,7 +9,7 @@ pub(super) fn paragraph(run: &RunRecord) -> Option<String> {
     Some(format!(
         "{} on {}: delivery\n{}",
         run.scenario,
-        run.server,
+        run.versions(),
         lines.join("\n")
     ))
 }

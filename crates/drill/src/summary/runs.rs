@@ -88,7 +88,7 @@ pub fn runs_table(runs: &[RunRecord]) -> Table {
     let metrics = |run: &RunRecord| run.report.metrics.clone();
     let columns: [Column<'_>; 9] = [
         ("drill", &|run| run.scenario.clone(), false),
-        ("server", &|run| run.server.clone(), false),
+        ("server", &RunRecord::versions, false),
         ("result", &result, false),
         ("acked", &|run| metrics(run).acknowledged.to_string(), true),
         ("lost", &lost_cell, true),
@@ -173,7 +173,7 @@ fn findings(run: &RunRecord) -> Option<String> {
     if findings.is_empty() && known.is_none() {
         return None;
     }
-    let mut lines = vec![format!("{} on {}:", run.scenario, run.server)];
+    let mut lines = vec![format!("{} on {}:", run.scenario, run.versions())];
     lines.extend(known.map(|because| format!("  known failure: {because}")));
     lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
     if let Some(cause) = Details::read(&run.artifacts).cause {
@@ -185,7 +185,8 @@ fn findings(run: &RunRecord) -> Option<String> {
         ));
         lines.push(format!(
             "\n{} on {}: consequences",
-            run.scenario, run.server
+            run.scenario,
+            run.versions()
         ));
     }
     let shown = findings.iter().take(MAX_FINDINGS);
@@ -208,7 +209,7 @@ fn regional_outages(run: &RunRecord) -> Option<String> {
     let texts: Vec<_> = texts
         .map(|(region, seconds)| format!("{region} {}", seconds_text(*seconds)))
         .collect();
-    let (name, server) = (&run.scenario, &run.server);
+    let (name, server) = (&run.scenario, run.versions());
     (!texts.is_empty()).then(|| {
         format!(
             "{name} on {server}: write outage by region of the clients: {}",
@@ -244,7 +245,14 @@ fn recovery_point(run: &RunRecord) -> Option<String> {
         )
     });
     let parts: Vec<_> = [point, destroyed, foreign].into_iter().flatten().collect();
-    (!parts.is_empty()).then(|| format!("{} on {}: {}", run.scenario, run.server, parts.join("; ")))
+    (!parts.is_empty()).then(|| {
+        format!(
+            "{} on {}: {}",
+            run.scenario,
+            run.versions(),
+            parts.join("; ")
+        )
+    })
 }
 
 /// Counts the expected results and each kind of result.

@@ -2,6 +2,7 @@
 
 mod account;
 mod batches;
+mod cluster;
 mod conditions;
 mod configuration;
 mod consumers;
@@ -58,6 +59,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) {
             stream.check_limits(out);
         }
     }
+    cluster::check(model.index, report);
 }
 
 fn check_stream(stream: &StreamCheck<'_>, out: &mut Subject<'_>) {

@@ -35,7 +35,7 @@ pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
 
 use crate::checker::draft::Part;
-use crate::history::{CommandRecord, Event, Observation, StepResult, TimedEvent};
+use crate::history::{ClusterState, CommandRecord, Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
 use lifeboat_archive::model::ConsumerPosition;
@@ -79,6 +79,10 @@ pub struct HistoryIndex<'a> {
     /// The most messages that the recovery may destroy.
     pub(crate) max_destroyed: Option<u64>,
     pub(crate) allows_repeats: bool,
+    pub(crate) allows_unhealthy: bool,
+    pub(crate) final_cluster: Option<&'a ClusterState>,
+    /// In the order in which they first ran. Histories before format 5 have none.
+    pub server_versions: Vec<String>,
     /// The mirrors and consumers that got too little time to catch up.
     pub(crate) not_awaited: Vec<Part>,
     /// Set if everything has to be checked but these streams.
