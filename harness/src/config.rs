@@ -40,7 +40,7 @@ pub(crate) struct ClusterSettings {
     pub(crate) name: String,
     /// The prefix of generated node names.
     pub(crate) node_prefix: String,
-    /// Whether the cluster is a single server. With a `cluster` block but no routes, JetStream would not start.
+    /// Whether the cluster starts as a single server.
     pub(crate) standalone: bool,
     pub(crate) system: Credentials,
     pub(crate) accounts: Vec<Credentials>,
@@ -71,6 +71,8 @@ pub(crate) struct ClusterSettings {
 #[derive(Debug, Clone)]
 pub(crate) struct NodeSettings {
     pub(crate) name: String,
+    /// With a `cluster` block but no routes, JetStream would not start.
+    pub(crate) is_standalone: bool,
     pub(crate) tags: Vec<String>,
     /// The name of the node's region, which is its cluster.
     pub(crate) region: String,
@@ -156,7 +158,7 @@ pub(crate) fn render(
         let directory = quote(&directory.to_string_lossy());
         lines.push(format!("ports_file_dir: {directory}"));
     }
-    if !cluster.standalone {
+    if !node.is_standalone {
         lines.extend(cluster_block(cluster, node, &routes));
     }
     if !node.gateways.is_empty() {

@@ -66,6 +66,7 @@ mod credentials;
 mod deprecated;
 mod disk_faults;
 mod error;
+mod evacuation;
 mod extra_user;
 mod imports;
 mod leaf_nodes;

@@ -9,6 +9,7 @@ use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::monitor::MetaView;
 use crate::node::Node;
+use crate::node_state::NodeState;
 use crate::readiness::find_missing_peer;
 use crate::wait::{Probe, until};
 
@@ -68,22 +69,47 @@ impl Cluster {
 
     /// Adds an empty node to a region, and waits until it has joined the meta group.
     pub(crate) async fn add_node_to(&self, region: &str, name: &str) -> Result<Node<'_>> {
-        let _guard = self.topology.lock_operations().await;
-        self.topology.check_name(name)?;
-        if self.topology.settings.standalone {
+        if self.topology.is_standalone() {
             return Err(Error::BadCluster(String::from(
                 "it was started as a standalone server, which other nodes cannot join",
             )));
         }
+        self.launch_node(region, name, Vec::new()).await?;
+        self.wait_member(name).await?;
+        Ok(self.node(name))
+    }
+
+    /// Like [`Cluster::add_node`], with server tags. A standalone server restarts as a member of a cluster, which does not
+    /// take over its streams.
+    ///
+    /// # Errors
+    /// [`Error::Exited`] if a server exits; [`Error::Timeout`] if the node does not join.
+    pub async fn grow(&self, tags: Vec<String>) -> Result<Node<'_>> {
+        let standalone = self.nodes().pop().filter(|_| self.topology.is_standalone());
+        let name = self
+            .topology
+            .free_name(self.name(), &self.topology.settings.node_prefix);
+        self.launch_node(self.name(), &name, tags).await?;
+
+        match standalone {
+            Some(first) if first.state()? == NodeState::Stopped => first.start().await?,
+            Some(first) => first.restart().await?,
+            None => {}
+        }
+        self.wait_member(&name).await?;
+        Ok(self.node(&name))
+    }
+
+    async fn launch_node(&self, region: &str, name: &str, tags: Vec<String>) -> Result<()> {
+        let _guard = self.topology.lock_operations().await;
+        self.topology.check_name(name)?;
         if self.region(region).is_err() {
             return Err(Error::BadCluster(String::from(
                 "it has several regions; add the node to one of them with `Region::add_node`",
             )));
         }
-        let key = self.topology.add_node(name, region, Vec::new()).await?;
-        self.topology.launch(key).await?;
-        self.wait_member(name).await?;
-        Ok(self.node(name))
+        let key = self.topology.add_node(name, region, tags).await?;
+        self.topology.launch(key).await
     }
 
     /// Waits until a node is a current peer of the meta group.

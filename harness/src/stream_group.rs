@@ -63,7 +63,7 @@ impl Cluster {
             .client_of(stream)
             .request(&servers, &subject, &json!({}))
             .await?;
-        if self.topology.settings.standalone {
+        if self.topology.is_standalone() {
             // The response of a standalone server has no names.
             return Ok(StreamMembers {
                 leader: self.nodes().first().map(|node| node.name().to_owned()),

@@ -113,6 +113,10 @@ impl Topology {
         lines.unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn is_standalone(&self) -> bool {
+        self.settings.standalone && self.nodes().len() == 1
+    }
+
     pub(crate) fn binary(&self) -> &ServerBinary {
         &self.binary
     }

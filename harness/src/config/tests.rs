@@ -33,6 +33,7 @@ fn render_writes_all_settings_and_escapes_quotes() {
     };
     let node = NodeSettings {
         name: String::from("n1"),
+        is_standalone: false,
         tags: vec![String::from("az:1")],
         region: String::from("east"),
         gateways: BTreeMap::from([(String::from("west"), vec![String::from("127.0.0.1:5")])]),

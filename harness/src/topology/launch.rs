@@ -127,6 +127,7 @@ impl Topology {
     }
 
     pub(crate) fn node_settings(&self, host: &dyn Host, key: NodeKey) -> NodeSettings {
+        let is_standalone = self.is_standalone();
         let nodes = self.nodes();
         let own = nodes
             .iter()
@@ -145,6 +146,7 @@ impl Topology {
         let routes = near.into_iter();
         NodeSettings {
             name: own.name.clone(),
+            is_standalone,
             tags: own.tags.clone(),
             region: own.region.clone(),
             routes: routes

@@ -4,7 +4,11 @@ use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_ca
 use lifeboat_drill::FAULTS;
 
 /// Fields that steps have gained since their struct was released. A new field would break literals without keys.
-const LATER_FIELDS: [(&str, &str); 2] = [("exec", "user"), ("exec", "host_tools")];
+const LATER_FIELDS: &[(&str, &str)] = &[
+    ("add_node", "tags"),
+    ("exec", "user"),
+    ("exec", "host_tools"),
+];
 
 pub(super) fn file(methods: &[Method]) -> String {
     let functions: String = methods.iter().map(function).collect();

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use lifeboat_harness::Node;
 use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 
@@ -18,7 +19,13 @@ const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 /// How long to wait for a response that only a leader sends. While nodes are away, there may be none.
 pub(super) fn response_limit(context: &DrillContext<'_>) -> Duration {
     let cluster = context.cluster();
-    if cluster.reachable().len() == cluster.nodes().len() {
+    let members = |nodes: Vec<Node<'_>>| {
+        nodes
+            .iter()
+            .filter(|node| matches!(node.is_removed(), Ok(false)))
+            .count()
+    };
+    if members(cluster.reachable()) == members(cluster.nodes()) {
         LISTED_WITHIN
     } else {
         Duration::from_secs(1)

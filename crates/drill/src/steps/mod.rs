@@ -221,6 +221,7 @@ registry! {
     rekey::Rekey,
     peer_remove::PeerRemove,
     stream_peer_remove::StreamPeerRemove,
+    evacuate::Evacuate,
     step_down::StepDown,
     meta_step_down::MetaStepDown,
     meta_snapshot::MetaSnapshot,

@@ -1,14 +1,17 @@
 //! Waits until a stream has all its replicas.
 
+use std::cell::Cell;
+
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
 
 use super::prelude::*;
-use crate::environment::{check_complete, is_complete, leader_state};
+use crate::environment::{check_complete, is_complete, leader_state, read_replica_reports};
+use crate::history::Shortfall;
 use crate::spec::{MAX_REPLICAS, StreamSpec};
 use lifeboat_archive::model::{Retention, count};
 
-/// Wait until a stream has complete replicas, and its standby the same messages
+/// Wait until a stream and its durable consumers have complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitReplicas {
@@ -45,15 +48,22 @@ impl Action for WaitReplicas {
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
         let wanted = self.replicas.as_ref();
         let wanted = wanted.map(|replicas| usize::try_from(**replicas).unwrap_or(usize::MAX));
+        let has_recovered = Cell::new(false);
         let complete = until(*self.within, || async {
-            match context.stream(&self.stream) {
+            let messages = match context.stream(&self.stream) {
                 Ok(spec) => probe_declared(context, spec, wanted).await,
                 Err(_) => probe_undeclared(context, &self.stream, wanted).await,
+            };
+            if let Probe::Pending(_) = messages {
+                return messages;
             }
+            if !has_recovered.replace(true) {
+                let stream = (*self.stream).clone();
+                context.record(Event::Recovered { stream });
+            }
+            probe_groups(context, &self.stream).await
         });
         complete.await.map_err(failed)?;
-        let stream = (*self.stream).clone();
-        context.record(Event::Recovered { stream });
         let members = context.members(&self.stream).await?;
         context.note(format!(
             "{} is on {}",
@@ -66,6 +76,32 @@ impl Action for WaitReplicas {
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.settle()
             .then(|| format!(r#"{{ stream = "{}" }}"#, ClusterPlan::STREAM))
+    }
+}
+
+/// A node that stops before a consumer has its leader and its replicas can take the only copy of the position along.
+async fn probe_groups(context: &DrillContext<'_>, stream: &str) -> Probe<()> {
+    let state = read_replica_reports(context.cluster()).await;
+    let is_member = |node: &String| {
+        state
+            .replicas
+            .iter()
+            .any(|replica| replica.group.stream == stream && replica.members.contains(node))
+    };
+    if let Some((_, error)) = state.silent.iter().find(|(node, _)| is_member(node)) {
+        return Probe::Pending(error.clone());
+    }
+
+    // The messages have shown whether the replicas of the stream itself are complete.
+    let mut shortfalls = state
+        .shortfalls()
+        .into_iter()
+        .filter(|(group, _)| group.stream == stream);
+    match shortfalls
+        .find(|(group, shortfall)| group.consumer.is_some() || *shortfall == Shortfall::Moving)
+    {
+        Some((group, shortfall)) => Probe::Pending(format!("{group}: {shortfall}")),
+        None => Probe::Ready(()),
     }
 }
 

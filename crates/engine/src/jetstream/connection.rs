@@ -59,7 +59,7 @@ pub struct Connection {
     turns: Arc<Mutex<()>>,
     cache: Arc<Cache>,
     options: Arc<ConnectOptions>,
-    settings: Arc<ConnectSettings>,
+    pub(super) settings: Arc<ConnectSettings>,
     membership: Option<Arc<Membership>>,
 }
 

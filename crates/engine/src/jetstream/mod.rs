@@ -40,6 +40,7 @@ mod reachability;
 mod recall;
 mod response;
 mod restore;
+mod server_pool;
 mod settings;
 mod size_bounds;
 mod snapshot;

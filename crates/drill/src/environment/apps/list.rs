@@ -84,9 +84,17 @@ impl Apps {
 
     /// Makes the addresses of all applications lead to these nodes.
     pub(crate) fn move_to(&self, nodes: &[Node<'_>]) -> Outcome {
+        self.lead_to(nodes)?;
+        for app in self.named() {
+            app.record(AppEvent::Moved);
+        }
+        Ok(())
+    }
+
+    /// Connections to these nodes stay open.
+    pub(crate) fn lead_to(&self, nodes: &[Node<'_>]) -> Outcome {
         for app in self.named() {
             app.lead_to(nodes).map_err(not_run)?;
-            app.record(AppEvent::Moved);
         }
         match self.guests() {
             Some(guests) => guests.app.lead_to(nodes).map_err(not_run),

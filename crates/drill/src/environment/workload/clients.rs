@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use lifeboat_harness::{Cluster, Credentials};
 use lifeboat_wait::{Probe, until};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
 use super::switches::Switches;
-use lifeboat_engine::jetstream::{ConnectSettings, Connection, KeyFile, Login};
+use lifeboat_engine::jetstream::{ConnectSettings, Connection, KeyFile, Login, RequestError};
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
 
@@ -121,6 +122,24 @@ impl Clients {
     /// Prevents that other connections replace these as long as the guard lives.
     pub(super) async fn keep(&self) -> RwLockReadGuard<'_, ()> {
         self.in_use.read().await
+    }
+
+    /// Lets all clients reconnect to a new node when they lose their own.
+    pub(crate) async fn add_server(&self, url: &str) -> Result<(), RequestError> {
+        let mut set = self.current.borrow().clone();
+        let connections = set.accounts.iter_mut().flat_map(|account| {
+            Arc::make_mut(&mut account.publishing)
+                .iter_mut()
+                .chain([&mut account.admin])
+        });
+        try_join_all(connections.map(|connection| connection.add_server(url))).await?;
+
+        // The connections are the same ones, so their users are not notified.
+        self.current.send_if_modified(|current| {
+            *current = set;
+            false
+        });
+        Ok(())
     }
 
     /// Replaces the connections once no client is in the middle of an exchange.
