@@ -6,6 +6,13 @@ use lifeboat_drill::FAULTS;
 /// Fields that steps have gained since their struct was released. A new field would break literals without keys.
 const LATER_FIELDS: &[(&str, &str)] = &[
     ("add_node", "tags"),
+    ("create_consumer", "fails"),
+    ("create_stream", "fails"),
+    ("delete_consumer", "fails"),
+    ("delete_messages", "fails"),
+    ("purge", "fails"),
+    ("step_down", "fails"),
+    ("update_consumer", "fails"),
     ("exec", "user"),
     ("exec", "host_tools"),
 ];

@@ -5,7 +5,11 @@ use crate::scenario::Scenario;
 
 pub fn rules(scenario: &Scenario) -> Rules {
     let expect = &scenario.expect;
-    let streams = scenario.setup.streams.iter();
+    let streams = scenario
+        .setup
+        .streams
+        .iter()
+        .filter(|stream| !stream.details.is_refused);
     Rules {
         lost: expect.lost,
         recovery_time: expect.recovery_time,

@@ -102,8 +102,7 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
             };
             Ok((created.config, starts_after))
         };
-        let is_final = |error: &RequestError| self.stream.has_settings(name) && is_invalid(error);
-        let created = repeat(self.within, create, is_final).await;
+        let created = repeat(self.within, create, is_invalid).await;
         let (config, starts_after) = created
             .map_err(|error| format!("consumer {name} of {stream} was not created: {error}"))?;
         let was_deleted = self.intent().is_ok_and(|earlier| earlier.is_deleted);
@@ -240,7 +239,10 @@ impl<'c, 'a> ConsumerRequests<'c, 'a> {
     }
 }
 
-fn changed(mut fields: Map<String, Value>, changes: &Config) -> Outcome<Map<String, Value>> {
+pub(super) fn changed(
+    mut fields: Map<String, Value>,
+    changes: &Config,
+) -> Outcome<Map<String, Value>> {
     change_consumer_fields(&mut fields, changes).map_err(|error| not_run(error.message))?;
     Ok(fields)
 }

@@ -29,6 +29,7 @@ mod operation;
 mod outside_state;
 mod patience;
 mod progress_checker;
+mod refusal;
 #[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
 mod release;
 mod server_config;
@@ -65,6 +66,7 @@ pub(crate) use observation::{
 pub(crate) use operation::Operation;
 pub(crate) use patience::wait_at_most;
 pub(crate) use progress_checker::ProgressChecker;
+pub(crate) use refusal::provoke_refusal;
 #[cfg(feature = "kubernetes")]
 pub(crate) use release::{KubeContext, Release, charts_of, check_charts};
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};

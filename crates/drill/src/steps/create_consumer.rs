@@ -1,8 +1,10 @@
 //! Creates a consumer.
 
+use serde_json::Map;
+
 use super::prelude::*;
 use crate::environment::ConsumerRequests;
-use crate::spec::Config;
+use crate::spec::{Config, change_consumer_fields};
 
 /// Create a consumer, which does not exist before this step
 ///
@@ -20,6 +22,9 @@ pub struct CreateConsumer {
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for CreateConsumer {
@@ -31,10 +36,19 @@ impl fmt::Display for CreateConsumer {
 impl Action for CreateConsumer {
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.stream(&self.stream)?;
+        if self.fails {
+            self.consumer.check_name("consumer name")?;
+            return change_consumer_fields(&mut Map::new(), &self.config);
+        }
         scope.create_consumer(&self.stream, &self.consumer, &self.config)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if self.fails {
+            return context
+                .provoke_refused_creation(&self.stream, &self.consumer, &self.config)
+                .await;
+        }
         if context.stream(&self.stream).is_err() {
             return context
                 .put_client_consumer(&self.stream, &self.consumer, &self.config)
@@ -42,6 +56,10 @@ impl Action for CreateConsumer {
         }
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.add(&self.config).await
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 
     fn fault(&self) -> Option<String> {

@@ -1,7 +1,7 @@
 //! Creates a stream.
 
 use super::prelude::*;
-use crate::environment::create_stream;
+use crate::environment::{create_stream, provoke_refusal};
 
 /// Create a stream of the scenario with its consumers. It does not exist before this step, and the workload waits for it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -15,6 +15,9 @@ pub struct CreateStream {
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for CreateStream {
@@ -26,8 +29,11 @@ impl fmt::Display for CreateStream {
 
 impl Action for CreateStream {
     fn check(&self, scope: &mut Scope) -> Result<()> {
-        if !self.again {
-            return scope.create_stream(&self.stream);
+        match (self.again, self.fails) {
+            (false, false) => return scope.create_stream(&self.stream),
+            (false, true) => return scope.refuse_stream(&self.stream),
+            (true, true) => return scope.declared_stream(&self.stream).map(drop),
+            (true, false) => {}
         }
         let stream = scope.declared_stream(&self.stream)?;
         if stream.has_standby {
@@ -41,6 +47,14 @@ impl Action for CreateStream {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if self.fails {
+            let connection = context.connection_to(&self.stream).await?;
+            let config = &context.stream(&self.stream)?.config;
+            return provoke_refusal(async || {
+                connection.put_stream(&self.stream, config, true).await
+            })
+            .await;
+        }
         let mut stream = context.stream(&self.stream)?.clone();
         let connection = context.connection_to(&self.stream).await?;
         if let Ok(Some(_)) = connection.stream_config(&stream.name).await {
@@ -58,5 +72,9 @@ impl Action for CreateStream {
             Some(leader) => context.make_leader(&stream.name, leader).await,
             None => Ok(()),
         }
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 }

@@ -1,7 +1,7 @@
 //! Deletes a consumer.
 
 use super::prelude::*;
-use crate::environment::ConsumerRequests;
+use crate::environment::{ConsumerRequests, provoke_refusal};
 
 /// Delete a consumer
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -14,6 +14,9 @@ pub struct DeleteConsumer {
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for DeleteConsumer {
@@ -25,10 +28,18 @@ impl fmt::Display for DeleteConsumer {
 impl Action for DeleteConsumer {
     fn check(&self, scope: &mut Scope) -> Result<()> {
         scope.stream(&self.stream)?;
+        if self.fails {
+            return self.consumer.check_name("consumer name");
+        }
         scope.delete_consumer(&self.stream, &self.consumer)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if self.fails {
+            let connection = context.connection_to(&self.stream).await?;
+            let consumer = connection.consumer(&self.stream, &self.consumer);
+            return provoke_refusal(async || consumer.delete().await).await;
+        }
         if context.stream(&self.stream).is_err() {
             return context
                 .delete_client_consumer(&self.stream, &self.consumer)
@@ -36,6 +47,10 @@ impl Action for DeleteConsumer {
         }
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.delete().await
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {

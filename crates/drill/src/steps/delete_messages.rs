@@ -7,6 +7,7 @@ use futures_util::StreamExt as _;
 use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
+use crate::environment::provoke_refusal;
 use lifeboat_engine::jetstream::Connection;
 
 const MAX_EVERY: u64 = 10_000_000;
@@ -23,6 +24,9 @@ pub struct DeleteMessages {
     /// Delete one of this many messages
     #[schemars(range(min = 1, max = MAX_EVERY))]
     every: At<u64>,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for DeleteMessages {
@@ -51,6 +55,10 @@ impl Action for DeleteMessages {
         let selected: Vec<u64> = stored.iter().skip(every - 1).step_by(every).collect();
         if selected.is_empty() {
             return Err(not_run(format!("{stream} has fewer than {every} messages")));
+        }
+        if self.fails {
+            return provoke_refusal(async || connection.delete_message(stream, selected[0]).await)
+                .await;
         }
         // The others would time out, too, and a stream can have thousands of them.
         let has_timed_out = Cell::new(false);
@@ -82,6 +90,10 @@ impl Action for DeleteMessages {
         outcome
     }
 
+    fn must_fail(&self) -> bool {
+        self.fails
+    }
+
     fn draw(plan: &mut ClusterPlan) -> Option<String> {
         plan.require_quorum()?;
         let every = plan.choose(&[2, 7, 50]);
@@ -96,12 +108,16 @@ impl Action for DeleteMessages {
 async fn delete(connection: &Connection, stream: &str, sequence: u64) -> Outcome {
     until(DELETED_WITHIN, || async {
         match connection.delete_message(stream, sequence).await {
-            Ok(()) => Probe::Ready(()),
+            Ok(()) => Probe::Ready(Ok(())),
             // An earlier request, whose response was lost, has succeeded.
-            Err(error) if error.is_message_not_found() => Probe::Ready(()),
+            Err(error) if error.is_message_not_found() => Probe::Ready(Ok(())),
+            // A restarted server can deny the stream for a moment.
+            Err(error) if error.is_rejection() && !error.is_stream_not_found() => {
+                Probe::Ready(Err(failed(error)))
+            }
             Err(error) => Probe::Pending(error.to_string()),
         }
     })
     .await
-    .map_err(|timed_out| failed(format!("message {sequence} was not deleted: {timed_out}")))
+    .map_err(|timed_out| failed(format!("message {sequence} was not deleted: {timed_out}")))?
 }

@@ -3,6 +3,7 @@
 use futures_util::StreamExt as _;
 
 use super::prelude::*;
+use crate::environment::provoke_refusal;
 use crate::history::{AppRemoval, ClientEvent};
 use crate::model::StreamSource;
 use lifeboat_archive::model::SubjectPattern;
@@ -21,6 +22,9 @@ pub struct Purge {
     keep: Option<At<u64>>,
     /// Purge only the subjects that match this filter; not for a stream with sources
     subject: Option<At<String>>,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for Purge {
@@ -58,6 +62,11 @@ impl Action for Purge {
         let stream = &*self.stream;
         let keep = self.keep.as_deref().copied().unwrap_or_default();
         let connection = context.connection_to(stream).await?;
+        if self.fails {
+            let filter = self.subject.as_ref().map_or(">", |filter| filter.as_str());
+            return provoke_refusal(async || connection.purge_subject(stream, filter, keep).await)
+                .await;
+        }
         if let Some(filter) = &self.subject {
             return self.purge_subject(context, &connection, filter).await;
         }
@@ -67,14 +76,16 @@ impl Action for Purge {
             false => Some(record_copies(context, &connection, stream, keep).await?),
         };
         let oldest_kept = find_oldest_kept(&connection, stream, keep).await?;
-        let purge = async {
-            match below {
-                Some(below) => connection.purge_below(stream, below).await?,
-                None => connection.purge_stream(stream, keep).await?,
-            }
-            connection.stream_info(stream).await
+        let purged = match below {
+            Some(below) => connection.purge_below(stream, below).await,
+            None => connection.purge_stream(stream, keep).await,
         };
-        let after = purge.await.map_err(|error| {
+        let after = match purged {
+            Ok(()) => connection.stream_info(stream).await,
+            Err(error) if error.is_rejection() => return Err(failed(error)),
+            Err(error) => Err(error),
+        };
+        let after = after.map_err(|error| {
             context.record(Event::DeletionTimedOut {
                 stream: stream.clone(),
                 first: before.first_seq,
@@ -109,6 +120,10 @@ impl Action for Purge {
             )));
         }
         Ok(())
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 
     fn fault(&self) -> Option<String> {

@@ -1,6 +1,7 @@
 //! Changes the leader of a stream or consumer.
 
 use super::prelude::*;
+use crate::environment::provoke_refusal;
 
 /// Make the leader of a stream, or of one of its consumers, step down
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -12,6 +13,9 @@ pub struct StepDown {
     to: Option<At<NodeSelector>>,
     /// Consumer whose leader steps down instead
     consumer: Option<At<String>>,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for StepDown {
@@ -41,6 +45,23 @@ impl Action for StepDown {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if self.fails {
+            let connection = context.connection_to(&self.stream).await?;
+            let preferred = match &self.to {
+                Some(node) => context.select(node).await?,
+                None => String::new(),
+            };
+            return provoke_refusal(async || match &self.consumer {
+                Some(consumer) => {
+                    connection
+                        .consumer(&self.stream, consumer)
+                        .step_down()
+                        .await
+                }
+                None => connection.step_down(&self.stream, &preferred).await,
+            })
+            .await;
+        }
         if let Some(consumer) = &self.consumer {
             return context.step_down_consumer(&self.stream, consumer).await;
         }
@@ -49,6 +70,10 @@ impl Action for StepDown {
         };
         let node = context.select_and_name(node, None).await?;
         context.make_leader(&self.stream, node.name()).await
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 
     fn fault(&self) -> Option<String> {

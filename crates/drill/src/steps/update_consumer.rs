@@ -1,8 +1,10 @@
 //! Updates the configuration of a consumer.
 
+use serde_json::Map;
+
 use super::prelude::*;
 use crate::environment::ConsumerRequests;
-use crate::spec::Config;
+use crate::spec::{Config, change_consumer_fields};
 
 /// Update the configuration of a consumer
 ///
@@ -19,6 +21,9 @@ pub struct UpdateConsumer {
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
+    /// The servers have to reject the request
+    #[serde(default)]
+    fails: bool,
 }
 
 impl fmt::Display for UpdateConsumer {
@@ -33,10 +38,19 @@ impl Action for UpdateConsumer {
         if self.config.is_empty() {
             return Err(self.consumer.error("`config` is empty"));
         }
+        if self.fails {
+            scope.consumers(&self.stream, std::slice::from_ref(&self.consumer))?;
+            return change_consumer_fields(&mut Map::new(), &self.config);
+        }
         scope.update_consumer(&self.stream, &self.consumer, &self.config)
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        if self.fails {
+            return context
+                .provoke_refused_update(&self.stream, &self.consumer, &self.config)
+                .await;
+        }
         if context.stream(&self.stream).is_err() {
             return context
                 .put_client_consumer(&self.stream, &self.consumer, &self.config)
@@ -44,6 +58,10 @@ impl Action for UpdateConsumer {
         }
         let requests = ConsumerRequests::new(context, &self.stream, &self.consumer, *self.within);
         requests.await?.update(&self.config).await
+    }
+
+    fn must_fail(&self) -> bool {
+        self.fails
     }
 
     fn draw(plan: &mut ClusterPlan) -> Option<String> {

@@ -81,6 +81,17 @@ impl Scope {
         }
         if let Some(spec) = self.stream_mut(name) {
             spec.details.is_later = true;
+            spec.details.is_refused = false;
+        }
+        Ok(())
+    }
+
+    /// Records that a stream does not exist after this step either. A later step can create it.
+    pub(crate) fn refuse_stream(&mut self, name: &At<String>) -> Result<()> {
+        self.create_stream(name)?;
+        self.used_streams.borrow_mut().remove(&**name);
+        if let Some(spec) = self.stream_mut(name) {
+            spec.details.is_refused = true;
         }
         Ok(())
     }

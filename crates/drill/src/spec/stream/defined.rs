@@ -33,6 +33,8 @@ pub struct StreamDetails {
     pub(crate) has_data: bool,
     /// Whether a step creates it.
     pub(crate) is_later: bool,
+    /// Whether it never exists, because the servers have to reject that step.
+    pub(crate) is_refused: bool,
     /// The subjects that the workload publishes to in turn. Empty if the first subject of the stream is enough.
     pub(crate) subjects: Vec<String>,
     /// The other subjects that steps publish to.
