@@ -126,7 +126,7 @@ pub use partition::NetworkPath;
 pub use region::Region;
 pub use runtime::Runtime;
 #[cfg(feature = "containers")]
-pub use runtime::container::{ContainerEngine, identify_image};
+pub use runtime::container::{ContainerEngine, copy_server_of_image, identify_image};
 pub use runtime::store_area::StoreArea;
 pub use server_config::{ConfigError, ServerConfig};
 pub use stream_group::StreamMembers;

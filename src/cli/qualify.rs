@@ -9,12 +9,13 @@ use super::connect::Connect;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   lifeboat qualify --to 2.14.6 --context prod
-  lifeboat qualify --from 2.12.8 --to ./nats-server --definitions streams/")]
+  lifeboat qualify --from 2.12.8 --to ./nats-server --definitions streams/
+  lifeboat qualify --from nats:2.12.8-alpine --to nats:2.14.6-alpine")]
 pub(crate) struct Qualify {
-    /// The version or the binary that you run [default: the version of the live system]
+    /// The version, binary or image that you run [default: the version of the live system]
     #[arg(long, value_name = "SERVER")]
     pub from: Option<String>,
-    /// The version or the binary to upgrade to
+    /// The version, binary or image to upgrade to
     #[arg(long, value_name = "SERVER")]
     pub to: String,
     /// Your streams and consumers; can be repeated [default: those of --context or --server, or else a standard account]

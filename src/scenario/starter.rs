@@ -18,7 +18,7 @@ pub(crate) use capacity::StoreLimits;
 use drills::Drills;
 pub(crate) use drills::System;
 pub(crate) use files::StarterFile;
-use files::{read_streams, scripts};
+use files::scripts;
 pub(crate) use release::{NEXT_OVERRIDES, OVERRIDES, StarterRelease, release_files};
 pub(crate) use upgrades::{Stage, stage_file};
 
@@ -34,10 +34,7 @@ pub(crate) fn starter_files(
     directory: &Path,
     command: &str,
 ) -> Result<Vec<StarterFile>, Diagnostic> {
-    let streams = read_streams(
-        &format!("definitions = {}", Value::from(system.definitions.clone())),
-        directory,
-    )?;
+    let streams = system.streams(directory)?;
     let drills = Drills {
         system,
         streams: &streams,

@@ -13,12 +13,12 @@ const STREAMS: &str = r#"[
   { "name": "B", "subjects": ["b"], "num_replicas": 1 }
 ]"#;
 
-fn qualify(lifeboat: &Lifeboat, to: &str, code: i32) -> Value {
+fn qualify(lifeboat: &Lifeboat, from: &str, to: &str, code: i32) -> Value {
     let streams = lifeboat.scenario("streams.json", STREAMS);
     let arguments = [
         "qualify",
         "--from",
-        "2.14.6",
+        from,
         "--to",
         to,
         "--definitions",
@@ -53,7 +53,7 @@ exec '{}' "$@"
 #[test]
 fn a_sound_upgrade_passes_with_all_reports() {
     let lifeboat = Lifeboat::new();
-    let answer = qualify(&lifeboat, "2.15.1", 0);
+    let answer = qualify(&lifeboat, "2.14.6", "2.15.1", 0);
     let stages = answer["stages"].as_array().unwrap();
     assert!(
         stages.len() == 4 && stages.iter().all(|stage| stage["verdict"] == "pass"),
@@ -80,7 +80,7 @@ fn a_build_that_drops_old_blocks_is_rejected() {
         &lifeboat,
         r#"rm -f "$store"/jetstream/APP/streams/A/msgs/*"#,
     );
-    let answer = qualify(&lifeboat, &build, 10);
+    let answer = qualify(&lifeboat, "2.15.1", &build, 10);
     let stage = &answer["stages"][0];
     assert_eq!(
         (&stage["verdict"], &stage["control"]),
@@ -93,9 +93,11 @@ fn a_build_that_drops_old_blocks_is_rejected() {
             .contains("stream A: no replica stores"),
         "{stage}"
     );
+    let repeat = Vec::from_iter(stage["repeat"].as_str().unwrap().split(' ').skip(1));
+    let result = lifeboat.call(&repeat).expect_code(10).stdout;
     assert!(
-        stage["repeat"].to_string().contains("--server-binary"),
-        "{stage}"
+        result.contains("days-after on 2.15.1, 2.15.1+new"),
+        "{result}"
     );
 }
 
@@ -122,10 +124,19 @@ fn a_matrix_runs_the_users_build() {
 #[test]
 fn a_wrong_argument_leaves_nothing() {
     let lifeboat = Lifeboat::new();
-    let build = write_build(&lifeboat, "true");
     for (arguments, text) in [
         (&["--to", "2.15.1"][..], "pass --from"),
-        (&["--from", "2.15.1", "--to", &build], "another version"),
+        (
+            &[
+                "--from",
+                "2.15.1",
+                "--to",
+                "2.15.1",
+                "--definitions",
+                "absent",
+            ],
+            "absent",
+        ),
     ] {
         let error = lifeboat
             .call(&[&["qualify"], arguments].concat())
@@ -133,5 +144,38 @@ fn a_wrong_argument_leaves_nothing() {
             .stderr;
         assert!(error.contains(text), "{error}");
         assert!(!lifeboat.home.path().join("qualify").exists());
+    }
+}
+
+mod needs_containers {
+    use super::*;
+
+    #[test]
+    fn the_server_of_an_image_is_qualified() {
+        let lifeboat = Lifeboat::new();
+        let drill = [
+            "drill",
+            "run",
+            "nats-6778-purged-then-killed",
+            "--runtime",
+            "container",
+            "--server-version",
+            "2.15.1",
+            "--json",
+        ];
+        let runs = lifeboat.call(&drill).expect_code(0).json();
+        // That drill has built the image.
+        let image = format!(
+            "lifeboat/nats-server:2.15.1-{}",
+            &runs["runs"][0]["server_sha256"].as_str().unwrap()[..12]
+        );
+
+        assert_eq!(qualify(&lifeboat, "2.14.6", &image, 0)["to"], "2.15.1");
+        let scenario =
+            fs::read_to_string(lifeboat.home.path().join("qualify/way-back.toml")).unwrap();
+        assert!(
+            scenario.contains(r#"binaries = { "2.15.1" = "nats-server-new" }"#),
+            "{scenario}"
+        );
     }
 }

@@ -1,11 +1,11 @@
 //! `drill run`
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
 use lifeboat_drill::summary::KUBERNETES;
-use lifeboat_harness::{Runtime, ServerBinary};
+use lifeboat_harness::{Runtime, ServerBinary, ServerSource};
 use lifeboat_kubernetes::Context;
 
 use super::kubernetes;
@@ -68,18 +68,23 @@ fn choose_server(options: &DrillRun, sources: &[Source]) -> Result<ServerArgs, F
     {
         return Ok(server);
     }
-    let versions = sources
-        .iter()
-        .filter_map(|source| source.scenario.setup.cluster.default_server.as_ref());
-    let mut versions = Vec::from_iter(BTreeSet::from_iter(versions.map(ToString::to_string)));
-    if versions.len() > 1 {
+    let named = sources.iter().filter_map(|source| {
+        let setup = &source.scenario.setup;
+        let version = setup.cluster.default_server.as_ref()?;
+        Some((version.to_string(), setup.binary_of(version)))
+    });
+    let mut named = BTreeMap::from_iter(named);
+    if named.len() > 1 {
         let text = format!(
             "the scenarios name the servers {}; run them separately, or pass --server-version",
-            versions.join(" and ")
+            Vec::from_iter(named.into_keys()).join(" and ")
         );
         return Err(Failure::new(Exit::Usage, text));
     }
-    server.server_version = versions.pop();
+    match named.pop_first() {
+        Some((_, Some(build))) => server.server_binary = Some(build),
+        release => server.server_version = release.map(|(version, _)| version),
+    }
     Ok(server)
 }
 
@@ -188,7 +193,7 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
             .is_none()
             .then(|| metrics_with_skipped(&runs, &skipped)),
     })?;
-    advise_repetition(&runs, &sources, runner.runtime);
+    advise_repetition(&runs, &sources, &servers);
     if options.html {
         runs.iter().try_for_each(write_html)?;
     }
@@ -223,18 +228,24 @@ fn write_html(run: &RunRecord) -> Result<(), Failure> {
 }
 
 /// The copy of a scenario in the artifacts lacks its scripts and its server configuration, so only the original repeats a run.
-fn advise_repetition(runs: &[RunRecord], sources: &[Source], runtime: Runtime) {
+fn advise_repetition(runs: &[RunRecord], sources: &[Source], servers: &Servers) {
+    let Servers::Local(binary, runtime) = servers else {
+        return;
+    };
+    let server = if binary.source == ServerSource::Explicit {
+        format!("--server-binary {}", quote_path(&binary.path))
+    } else {
+        format!("--server-version {}", binary.version)
+    };
     for Source { scenario, path, .. } in sources {
         let has_files = scenario.setup.has_config() || !scenario.setup.commands().is_empty();
         let unexpected = runs
             .iter()
             .find(|run| run.scenario == scenario.name && !run.is_as_expected());
-        if let Some(run) =
-            unexpected.filter(|_| has_files && path.is_file() && !scenario.setup.is_on_kubernetes())
-        {
-            let (file, server, seed) = (quote_path(path), &run.server, run.seed);
+        if let Some(run) = unexpected.filter(|_| has_files && path.is_file()) {
+            let (file, seed) = (quote_path(path), run.seed);
             ui::status(&format!(
-                "repeat it: lifeboat drill run {file} --server-version {server} --runtime {runtime} --seed {seed}"
+                "repeat it: lifeboat drill run {file} {server} --runtime {runtime} --seed {seed}"
             ));
         }
     }

@@ -1,16 +1,19 @@
 //! The drills for servers on this machine, and their files.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use semver::Version;
 use toml::Value;
 
 use super::access::StarterAccess;
 use super::capacity::{Capacity, Placed, StoreLimits};
-use super::files::StarterFile;
+use super::files::{StarterFile, read_streams};
 use super::parts::{
     back_up, lose, recover, replace_victim, run, step, stop_publishers, wait_for_replicated,
     wait_ready, workload_and_steps,
 };
-use crate::spec::StreamSpec;
+use crate::spec::{Diagnostic, StreamSpec};
 
 /// What is known of a user's system.
 pub(crate) struct System {
@@ -22,6 +25,33 @@ pub(crate) struct System {
     pub(crate) version: Version,
     /// The versions before and after the upgrade.
     pub(crate) upgrade: (Version, Version),
+    /// The paths of the user's own builds, relative to the drills.
+    pub(crate) builds: BTreeMap<Version, String>,
+}
+
+impl System {
+    pub(super) fn streams(&self, directory: &Path) -> Result<Vec<StreamSpec>, Diagnostic> {
+        read_streams(
+            &format!("definitions = {}", Value::from(self.definitions.clone())),
+            directory,
+        )
+    }
+
+    fn binaries_line(&self) -> String {
+        let builds = self
+            .builds
+            .iter()
+            .map(|(version, path)| (version.to_string(), Value::from(&**path)));
+        match self.builds.is_empty() {
+            true => String::new(),
+            false => format!("binaries = {}\n", Value::Table(builds.collect())),
+        }
+    }
+}
+
+/// Whether the cluster replaces a lost replica of the stream.
+pub(super) fn is_repaired(stream: &StreamSpec) -> bool {
+    stream.replicas >= 3
 }
 
 pub(super) struct Drills<'a> {
@@ -70,7 +100,6 @@ impl Drills<'_> {
     }
 
     pub(super) fn lost_node(&self) -> Option<StarterFile> {
-        let is_repaired = |stream: &StreamSpec| stream.replicas >= 3;
         if !self.streams.iter().any(is_repaired) {
             return None;
         }
@@ -214,7 +243,8 @@ impl Drills<'_> {
         });
         let (version, access) = (&self.system.version, self.system.access.cluster_lines());
         parts.push(format!(
-            "[cluster]\nnodes = {nodes}\nserver = \"{version}\"\n{server}{config}\n{access}"
+            "[cluster]\nnodes = {nodes}\nserver = \"{version}\"\n{server}{}{config}\n{access}",
+            self.system.binaries_line()
         ));
         parts.extend(workload_and_steps(self.streams, &drill.steps, lost, &[]));
         StarterFile {

@@ -6,8 +6,8 @@ use std::path::Path;
 use semver::Version;
 use toml::Value;
 
-use super::drills::{Drill, Drills, System};
-use super::files::{StarterFile, read_streams};
+use super::drills::{Drill, Drills, System, is_repaired};
+use super::files::StarterFile;
 use super::parts::{lose, replace_victim, run, step, wait_for_replicated, wait_ready};
 use crate::spec::{Diagnostic, StreamSpec};
 
@@ -61,10 +61,7 @@ pub(crate) fn stage_file(
     system: &System,
     directory: &Path,
 ) -> Result<Option<StarterFile>, Diagnostic> {
-    let streams = read_streams(
-        &format!("definitions = {}", Value::from(system.definitions.clone())),
-        directory,
-    )?;
+    let streams = system.streams(directory)?;
     let drills = Drills {
         system,
         streams: &streams,
@@ -105,17 +102,13 @@ pub(crate) fn stage_file(
         nodes,
         server: Some(if stage == Stage::NewBackup { new } else { old }),
         placement,
-        steps: [vec![run()], steps, vec![run(), wait_ready()]].concat(),
+        steps: [vec![run()], steps, vec![run()]].concat(),
         lost: if matches!(stage, Stage::OldBackup | Stage::NewBackup) {
             "after-backup"
         } else {
             "nothing"
         },
     })))
-}
-
-fn is_repaired(stream: &StreamSpec) -> bool {
-    stream.replicas >= 3
 }
 
 fn upgrade(node: usize, version: &Version) -> String {

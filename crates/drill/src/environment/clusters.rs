@@ -1,21 +1,17 @@
 //! The clusters of a drill: the first one, and the recovery cluster that a step can fail over to.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use lifeboat_harness::{
-    Cluster, ClusterBuilder, Error as HarnessError, ServerBinary, ServerRequest, ServerSource,
-    StoreArea,
-};
-use semver::Version;
+use lifeboat_harness::{Cluster, ClusterBuilder, Error as HarnessError, ServerSource, StoreArea};
 use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
 use super::entrance::Entrance;
 use super::release::Release;
 use super::server_config::{FIRST_DOMAIN, configured};
+use super::servers::{Servers, request_for};
 use super::settings::DrillSettings;
 use crate::spec::{ClusterSpec, Setup, StreamSpec};
 
@@ -30,61 +26,6 @@ pub(crate) struct Clusters {
     release: Option<Rc<Release>>,
     /// Not set on Kubernetes and in operator mode, where commands connect to the nodes directly.
     pub(crate) entrance: Option<Entrance>,
-}
-
-/// Server binaries of the versions that a scenario names.
-pub(crate) struct Servers {
-    binaries: BTreeMap<Version, ServerBinary>,
-    offline: bool,
-}
-
-impl Servers {
-    /// Finds or downloads all versions before the drill starts.
-    pub(crate) async fn find(
-        setup: &Setup,
-        upgrades: &BTreeSet<Version>,
-        settings: &DrillSettings,
-    ) -> Result<Self, String> {
-        let (selected, offline) = (&settings.server, settings.offline);
-        let of_clusters = setup.clusters().flat_map(ClusterSpec::servers);
-        let mut binaries = BTreeMap::new();
-        // The user's own build takes the place of the release with its version.
-        if selected.source != ServerSource::Image {
-            binaries.insert(selected.version.clone(), selected.clone());
-        }
-        for version in upgrades.iter().chain(of_clusters) {
-            if !binaries.contains_key(version) {
-                binaries.insert(version.clone(), find_server(version, offline).await?);
-            }
-        }
-        Ok(Self { binaries, offline })
-    }
-
-    fn get(&self, version: &Version) -> Result<&ServerBinary, String> {
-        let binary = self.binaries.get(version);
-        binary.ok_or_else(|| format!("nats-server {version} was not found"))
-    }
-
-    /// Returns a version, and finds it first if the scenario did not name it. That happens in labs.
-    pub(crate) async fn get_or_find(&self, version: &Version) -> Result<ServerBinary, String> {
-        match self.get(version) {
-            Ok(server) => Ok(server.clone()),
-            Err(_) => find_server(version, self.offline).await,
-        }
-    }
-}
-
-pub async fn find_server(version: &Version, offline: bool) -> Result<ServerBinary, String> {
-    let from_env = ServerRequest::from_env().map_err(|error| error.to_string())?;
-    let request = ServerRequest {
-        path: None,
-        version: Some(version.clone()),
-        offline: from_env.offline || offline,
-        ..from_env
-    };
-    let located = lifeboat_wait::spawn_blocking(move || request.locate()).await;
-    let located = located.map_err(|error| error.to_string())?;
-    located.map_err(|error| error.to_string())
 }
 
 impl Clusters {
@@ -131,10 +72,7 @@ impl Clusters {
             first: cluster,
             recovery: None,
             has_failed_over: AtomicBool::new(false),
-            servers: Servers {
-                binaries: BTreeMap::new(),
-                offline: true,
-            },
+            servers: Servers::none(),
             release: Some(release),
             entrance: None,
         }
@@ -262,11 +200,7 @@ fn builder(
         builder.server_binary(server.clone())
     } else {
         // Located again, because the file may have been replaced since the last drill.
-        builder.server(ServerRequest {
-            path: Some(server.path.clone()),
-            version: Some(server.version.clone()),
-            ..ServerRequest::default()
-        })
+        builder.server(request_for(server.path.clone(), &server.version))
     };
     for (number, version) in &spec.node_servers {
         builder = builder.node_server(*number, servers.get(version)?.clone());

@@ -2,8 +2,8 @@
 
 use lifeboat_harness::{ConfigError, Error as HarnessError, ServerBinary, ServerConfig};
 
-use super::clusters::find_server;
 use super::server_config::ConfiguredSetup;
+use super::servers::find_named;
 use crate::spec::Setup;
 
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ pub async fn check_configs(
             continue;
         };
         let server = match &cluster.server {
-            Some(version) => find_server(version, offline).await,
+            Some(version) => find_named(setup, version, offline).await,
             None => Ok(server.clone()),
         };
         let server = server.map_err(ConfigCheckError::NoServer)?;

@@ -33,6 +33,7 @@ mod refusal;
 #[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
 mod release;
 mod server_config;
+mod servers;
 mod settings;
 mod state;
 mod step_error;
@@ -46,8 +47,7 @@ pub(crate) use artifacts::Artifacts;
 pub use artifacts::ArtifactsError;
 pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
-pub use clusters::find_server;
-pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, Servers, upstream_in_first_cluster};
+pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, upstream_in_first_cluster};
 pub use commands::{CliContext, DrillServers, write_contexts};
 pub(crate) use commands::{Launch, RunningCommand};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
@@ -70,6 +70,8 @@ pub(crate) use refusal::provoke_refusal;
 #[cfg(feature = "kubernetes")]
 pub(crate) use release::{KubeContext, Release, charts_of, check_charts};
 pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
+pub(crate) use servers::Servers;
+pub use servers::find_server;
 pub use settings::DrillSettings;
 pub(crate) use state::NamedBackup;
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_harness::Capability;
+use lifeboat_harness::{Capability, parse_version};
 use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
@@ -35,6 +35,9 @@ pub(crate) struct ClusterTable {
     /// Server versions of single nodes, by node name
     #[serde(default)]
     node_servers: BTreeMap<At<String>, ServerVersion>,
+    /// Your own builds, by the version under which the scenario uses them. A suffix tells builds apart: `{ "2.15.1+fix" = "bin/nats-server" }`
+    #[serde(default)]
+    binaries: BTreeMap<At<String>, String>,
     /// Your nats-server configuration file, from which the servers get limits, timing, users and TLS. Other fields take precedence
     #[schemars(title = "path")]
     config: Option<String>,
@@ -96,6 +99,8 @@ pub struct ClusterSpec {
     pub server: Option<Version>,
     /// Server versions of single nodes, by number from 1.
     pub node_servers: BTreeMap<usize, Version>,
+    /// The paths of the user's builds, relative to the scenario.
+    pub(crate) binaries: BTreeMap<Version, String>,
     pub account: String,
     /// The further accounts that streams name.
     pub(crate) other_accounts: Vec<String>,
@@ -129,6 +134,7 @@ impl ClusterTable {
         let fields = [
             ("regions", !self.regions.is_empty()),
             ("node_servers", !self.node_servers.is_empty()),
+            ("binaries", !self.binaries.is_empty()),
             ("server", self.server.is_some()),
             ("config", self.config.is_some()),
             ("credentials", !self.credentials.is_empty()),
@@ -185,6 +191,7 @@ impl ClusterTable {
             node_prefix,
             server: self.server.as_ref().map(|server| (***server).clone()),
             node_servers: BTreeMap::new(),
+            binaries: self.binaries()?,
             account: self
                 .account
                 .as_ref()
@@ -229,6 +236,14 @@ impl ClusterTable {
             spec.requires.insert(Capability::MixedVersions);
         }
         Ok(spec)
+    }
+
+    fn binaries(&self) -> Result<BTreeMap<Version, String>> {
+        let binaries = self.binaries.iter().map(|(key, path)| {
+            let version = parse_version(key).map_err(|error| key.error(error.to_string()))?;
+            Ok((version, path.clone()))
+        });
+        binaries.collect()
     }
 
     fn regions(&self) -> Result<Vec<(String, usize)>> {

@@ -89,6 +89,15 @@ pub struct Setup {
 }
 
 impl Setup {
+    /// Returns the path of the user's build that stands for a version.
+    #[doc(hidden)]
+    pub fn binary_of(&self, version: &semver::Version) -> Option<PathBuf> {
+        let path = self
+            .clusters()
+            .find_map(|cluster| cluster.binaries.get(version))?;
+        Some(self.directory.join(path))
+    }
+
     pub fn clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
         std::iter::once(&self.cluster).chain(&self.recovery_cluster)
     }

@@ -183,7 +183,7 @@ pub async fn identify_image(reference: &str) -> Result<ServerBinary> {
 }
 
 /// Returns the ID of an image. Pulls the image from its registry if the engine does not have it.
-async fn find_or_pull(docker: &Docker, reference: &str) -> Result<String> {
+pub(super) async fn find_or_pull(docker: &Docker, reference: &str) -> Result<String> {
     let unusable = |reason: String| BinaryError::Unusable {
         path: PathBuf::from(reference),
         reason,

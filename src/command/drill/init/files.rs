@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use crate::command::Failure;
 use crate::exit::Exit;
-use crate::model::quote_path;
 use crate::scenario::StarterFile;
 
 /// The directory for the definitions of a live system.
@@ -54,16 +53,13 @@ pub(crate) fn relative(file: &Path, directory: &Path) -> Result<String, Failure>
 pub(crate) struct NewDirectory<'a>(Option<&'a Path>);
 
 impl<'a> NewDirectory<'a> {
-    pub(crate) fn create(path: &'a Path) -> Result<Self, Failure> {
+    /// `advice` says what to do if it exists.
+    pub(crate) fn create(path: &'a Path, advice: &str) -> Result<Self, Failure> {
         let parent = path.parent().map_or(Ok(()), fs::create_dir_all);
         match parent.and_then(|()| fs::create_dir(path)) {
             Ok(()) => Ok(Self(Some(path))),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                let text = format!(
-                    "{} already exists; name a new directory, or refresh the definitions: remove {streams}, and run `lifeboat config save {streams}`",
-                    path.display(),
-                    streams = quote_path(&path.join(STREAMS))
-                );
+                let text = format!("{} already exists; {advice}", path.display());
                 Err(Failure::new(Exit::Refused, text))
             }
             Err(error) => Err(cannot("create", path, &error)),

@@ -28,7 +28,11 @@ use access::{LiveAccount, discover_access};
 use files::{NewDirectory, STREAMS, cannot, create, relative, write};
 
 pub(crate) async fn run(options: DrillInit) -> Outcome {
-    let directory = NewDirectory::create(&options.directory)?;
+    let streams = quote_path(&options.directory.join(STREAMS));
+    let advice = format!(
+        "name a new directory, or refresh the definitions: remove {streams}, and run `lifeboat config save {streams}`"
+    );
+    let directory = NewDirectory::create(&options.directory, &advice)?;
     let path = &options.directory;
     let requested = options.server_version.as_deref().map(choose_version);
     let mut version = requested.transpose()?;
@@ -132,6 +136,7 @@ async fn for_servers(
         None => StoreLimits::default(),
     };
     let system = System {
+        builds: std::collections::BTreeMap::new(),
         access: discover_access(options, live).await?,
         definitions,
         server_config: server_config.map(|file| relative(file, path)).transpose()?,

@@ -1,6 +1,7 @@
 //! `qualify`: runs the drills of an upgrade and their controls, and writes the reports.
 
 mod plan;
+mod sides;
 
 use std::path::Path;
 
@@ -25,14 +26,7 @@ use plan::{Plan, PlannedDrill, PlannedStage};
 const ROUNDS: usize = 3;
 
 pub(crate) async fn run(options: Qualify) -> Outcome {
-    if options.out.exists() {
-        let text = format!(
-            "{} already exists; name a new directory with --out",
-            options.out.display()
-        );
-        return Err(Failure::new(Exit::Refused, text));
-    }
-    let directory = NewDirectory::create(&options.out)?;
+    let directory = NewDirectory::create(&options.out, "name a new directory with --out")?;
     let plan = Plan::write(&options).await?;
     directory.keep();
 
@@ -89,9 +83,7 @@ async fn run_drill(runner: &Runner, drill: &PlannedDrill) -> Result<Run, Failure
         .unwrap_or_default()
         .to_string_lossy();
     Ok(Run::read(
-        runner
-            .run(&drill.source, &drill.server.binary, &name)
-            .await?,
+        runner.run(&drill.source, &drill.server, &name).await?,
     ))
 }
 

@@ -1,6 +1,6 @@
 //! Finds the servers and the streams of a qualification, and writes its drills.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use lifeboat_archive::model::{NameFilter, count};
 use lifeboat_harness::ServerBinary;
@@ -8,8 +8,8 @@ use semver::Version;
 
 use super::super::init::files::{STREAMS, relative};
 use super::super::init::{check_server_config, save_definitions};
-use super::super::scenarios::find_binary;
-use crate::cli::{Qualify, ServerArgs};
+use super::sides::{Side, Sides};
+use crate::cli::Qualify;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, connect};
 use crate::environment::check_configs;
@@ -35,49 +35,12 @@ pub(super) struct PlannedStage {
 
 pub(super) struct PlannedDrill {
     pub(super) source: Source,
-    /// The drill takes any other version from the releases.
-    pub(super) server: Server,
+    pub(super) server: ServerBinary,
 }
 
 impl PlannedDrill {
     pub(super) fn command(&self) -> String {
-        let build = self
-            .server
-            .request
-            .server_binary
-            .as_deref()
-            .map(|path| format!(" --server-binary {}", quote_path(path)));
-        format!(
-            "lifeboat drill run {}{}",
-            quote_path(&self.source.path),
-            build.unwrap_or_default()
-        )
-    }
-}
-
-/// One side of the upgrade.
-#[derive(Clone)]
-pub(super) struct Server {
-    request: ServerArgs,
-    pub(super) binary: ServerBinary,
-}
-
-impl Server {
-    async fn find(name: &str, offline: bool) -> Result<Self, Failure> {
-        let is_path = name.contains('/') || Path::new(name).is_file();
-        let request = ServerArgs {
-            server_binary: is_path.then(|| std::path::absolute(name)).transpose()?,
-            server_version: (!is_path).then(|| name.to_owned()),
-            offline,
-        };
-        Ok(Self {
-            binary: find_binary(&request).await?,
-            request,
-        })
-    }
-
-    fn is_own_build(&self) -> bool {
-        self.request.server_binary.is_some()
+        format!("lifeboat drill run {}", quote_path(&self.source.path))
     }
 }
 
@@ -128,8 +91,8 @@ impl Plan {
             )
         }));
         Ok(Self {
-            old: writer.old.binary.version,
-            new: writer.new.binary.version,
+            old: writer.sides.old.version,
+            new: writer.sides.new.version,
             account,
             stages,
             notes,
@@ -181,30 +144,20 @@ impl Input {
 
 struct Writer<'a> {
     options: &'a Qualify,
-    old: Server,
-    new: Server,
+    sides: Sides,
     store_limits: StoreLimits,
 }
 
 impl<'a> Writer<'a> {
     async fn new(options: &'a Qualify, from: &str) -> Result<Self, Failure> {
-        let old = Server::find(from, options.offline).await?;
-        let new = Server::find(&options.to, options.offline).await?;
-        // Scenarios name their servers by version, and a run takes one binary.
-        let is_ambiguous =
-            old.binary.version == new.binary.version || (old.is_own_build() && new.is_own_build());
-        if is_ambiguous && old.binary.sha256 != new.binary.sha256 {
-            let text = "only one of --from and --to can be a binary, and the other has to be a release with another version";
-            return Err(Failure::new(Exit::Usage, text));
-        }
+        let sides = Sides::find(from, options).await?;
         let store_limits = match &options.server_config {
-            Some(file) => check_server_config(file, &old.request).await?,
+            Some(file) => check_server_config(file, &sides.old.request).await?,
             None => StoreLimits::default(),
         };
         Ok(Self {
             options,
-            old,
-            new,
+            sides,
             store_limits,
         })
     }
@@ -221,14 +174,14 @@ impl<'a> Writer<'a> {
             &self.options.out.join(definitions_of(stage)),
             &account.definitions(),
         )?;
-        let upgraded = self.write_drill(stage, &self.new, "")?;
-        let control = self.write_drill(stage, &self.old, "control-")?;
+        let upgraded = self.write_drill(stage, &self.sides.new, "")?;
+        let control = self.write_drill(stage, &self.sides.old, "control-")?;
         let Some((upgraded, control)) = upgraded.zip(control) else {
             return Ok(None);
         };
         check_configs(
             &upgraded.source.scenario.setup,
-            &self.new.binary,
+            &self.sides.new.binary,
             self.options.offline,
         )
         .await?;
@@ -242,7 +195,7 @@ impl<'a> Writer<'a> {
     fn write_drill(
         &self,
         stage: Stage,
-        target: &Server,
+        target: &Side,
         prefix: &str,
     ) -> Result<Option<PlannedDrill>, Failure> {
         let Qualify {
@@ -262,25 +215,18 @@ impl<'a> Writer<'a> {
                 .map(|file| relative(file, out))
                 .transpose()?,
             store_limits: self.store_limits,
-            version: target.binary.version.clone(),
-            upgrade: (
-                self.old.binary.version.clone(),
-                target.binary.version.clone(),
-            ),
+            builds: self.sides.builds(out)?,
+            version: target.version.clone(),
+            upgrade: (self.sides.old.version.clone(), target.version.clone()),
         };
         let Some(file) = stage_file(stage, &system, out)? else {
             return Ok(None);
         };
         let path = out.join(format!("{prefix}{}", file.name));
         write_atomically(&path, &file.text)?;
-        let server = if self.old.is_own_build() {
-            &self.old
-        } else {
-            target
-        };
         Ok(Some(PlannedDrill {
             source: Source::parse(&path, file.text)?,
-            server: server.clone(),
+            server: target.binary.clone(),
         }))
     }
 }

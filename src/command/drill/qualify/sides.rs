@@ -1,0 +1,95 @@
+//! Finds the two servers of an upgrade. Each is a release, a binary or an image.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use lifeboat_harness::{ServerBinary, copy_server_of_image};
+use semver::{BuildMetadata, Version};
+
+use super::super::init::files::relative;
+use super::super::scenarios::find_binary;
+use crate::cli::{Qualify, ServerArgs};
+use crate::command::Failure;
+use crate::exit::Exit;
+
+pub(super) struct Sides {
+    pub(super) old: Side,
+    pub(super) new: Side,
+}
+
+pub(super) struct Side {
+    pub(super) request: ServerArgs,
+    pub(super) binary: ServerBinary,
+    /// The version under which the drills use it.
+    pub(super) version: Version,
+}
+
+impl Sides {
+    pub(super) async fn find(from: &str, options: &Qualify) -> Result<Self, Failure> {
+        let mut old = Side::find(from, "old", options).await?;
+        let mut new = Side::find(&options.to, "new", options).await?;
+        if old.version == new.version && old.binary.sha256 != new.binary.sha256 {
+            old.label_build("old");
+            new.label_build("new");
+        }
+        Ok(Self { old, new })
+    }
+
+    /// The paths of the sides that are no releases, as seen from a directory.
+    pub(super) fn builds(&self, directory: &Path) -> Result<BTreeMap<Version, String>, Failure> {
+        let builds = [&self.old, &self.new]
+            .into_iter()
+            .filter(|side| side.is_build());
+        builds
+            .map(|side| {
+                Ok((
+                    side.version.clone(),
+                    relative(&side.binary.path, directory)?,
+                ))
+            })
+            .collect()
+    }
+}
+
+impl Side {
+    async fn find(name: &str, label: &str, options: &Qualify) -> Result<Self, Failure> {
+        let mut request = ServerArgs {
+            server_binary: None,
+            server_version: None,
+            offline: options.offline,
+        };
+        let is_file = Path::new(name).is_file();
+        if name.contains(':') && !is_file {
+            if !cfg!(target_os = "linux") {
+                return Err(Failure::new(
+                    Exit::Usage,
+                    "the server of an image runs only on Linux; pass its version",
+                ));
+            }
+            let copy = std::path::absolute(options.out.join(format!("nats-server-{label}")))?;
+            copy_server_of_image(name, &copy).await?;
+            request.server_binary = Some(copy);
+        } else if name.contains('/') || is_file {
+            request.server_binary = Some(std::path::absolute(name)?);
+        } else {
+            request.server_version = Some(name.to_owned());
+        }
+
+        let binary = find_binary(&request).await?;
+        Ok(Self {
+            request,
+            version: binary.version.clone(),
+            binary,
+        })
+    }
+
+    fn is_build(&self) -> bool {
+        self.request.server_binary.is_some()
+    }
+
+    fn label_build(&mut self, label: &str) {
+        if self.is_build() {
+            self.version.build = BuildMetadata::new(label).unwrap_or_default();
+        }
+    }
+}
