@@ -12,7 +12,7 @@ use crate::model::TestResult;
 use crate::scenario::{Scenario, Source};
 
 /// Titles of the groups of drills, by directory.
-const GROUPS: [(&str, &str); 14] = [
+const GROUPS: [(&str, &str); 15] = [
     ("core", "Core: run by default"),
     ("replicas", "Replicas: repaired by the cluster"),
     ("during", "Faults during a backup or a restore"),
@@ -27,6 +27,10 @@ const GROUPS: [(&str, &str); 14] = [
         "Subjects and filters of consumers, mirrors and sources",
     ),
     ("power", "Power failures: they need root"),
+    (
+        "planned",
+        "Planned changes: new machines, moves and more replicas",
+    ),
     ("upgrade", "Upgrades"),
     ("defects", "Known defects of released servers"),
     (

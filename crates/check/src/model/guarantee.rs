@@ -88,4 +88,8 @@ pub const GUARANTEES: &[Guarantee] = &[
         "redelivery",
         "A consumer delivers a message again until it is acknowledged or terminated, or `max_deliver` is reached.",
     ),
+    guarantee(
+        "planned-change",
+        "Streams and consumers can be scaled and moved to other nodes without losing a message.",
+    ),
 ];
