@@ -5,6 +5,7 @@
 mod access;
 mod accounts;
 pub(crate) mod apps;
+mod changes;
 mod clients;
 mod core;
 mod definition_files;
