@@ -5,6 +5,7 @@ use futures_util::StreamExt as _;
 
 use super::acknowledgements::{Acknowledged, Acknowledgements};
 use super::rollups::find_rolled_up;
+use super::subject_limit::find_superseded;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
@@ -76,13 +77,19 @@ impl MissingMessages {
     /// # Errors
     /// - [`BackupError::ContentMismatch`] if a message was lost.
     /// - [`BackupError::ComparisonIncomplete`] if the reason for a message is unknown.
-    pub(super) async fn explain(job: &RestoreJob<'_>, missing: Sequences) -> Result<Self> {
+    pub(super) async fn explain(job: &RestoreJob<'_>, mut missing: Sequences) -> Result<Self> {
         let mut explained = Self::default();
         if missing.is_empty() {
             return Ok(explained);
         }
         let rules = RemovalRules::fetch(job).await?;
-        let (max_evicted, may_be_deleted) = (rules.max_evicted, rules.may_be_deleted);
+        if let Some(limit) = job.plan.limit_per_subject() {
+            let superseded = find_superseded(job.backup, missing.clone(), limit).await?;
+            explained.evicted = superseded.len();
+            missing -= superseded;
+        }
+        let max_evicted = rules.max_evicted.saturating_add(explained.evicted);
+        let may_be_deleted = rules.may_be_deleted;
         let archive = job.backup.archive.clone();
         let has_rollups = rules.has_rollups;
         let find_reasons = move || {

@@ -9,5 +9,6 @@ pub(super) mod compare_replicas;
 mod link_guard;
 pub(super) mod missing_messages;
 mod rollups;
+mod subject_limit;
 mod subject_reads;
 mod verify_consumers;

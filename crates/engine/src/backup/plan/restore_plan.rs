@@ -213,6 +213,10 @@ impl RestorePlan {
         retention.policy != RetentionPolicy::Limits || Expiry::from_config(&self.config).is_set()
     }
 
+    pub(crate) fn limit_per_subject(&self) -> Option<u64> {
+        Retention::from_config(&self.config).per_subject
+    }
+
     /// Whether new messages may evict old ones.
     pub(crate) fn has_limits(&self) -> bool {
         Retention::from_config(&self.config).evicts_messages()

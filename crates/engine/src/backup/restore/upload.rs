@@ -291,6 +291,7 @@ impl RestoreJob<'_> {
         // The server may already have removed messages. The comparison explains which ones.
         let has_schedules = restored.config["allow_msg_schedules"] == true;
         let may_lack_messages = plan.may_remove_messages()
+            || (plan.limit_per_subject().is_some() && found.messages < messages)
             || ((plan.has_limits() || has_schedules) && found.last_seq > last);
         if is_expected || (may_lack_messages && found.last_seq >= first.min(last)) {
             return Ok(());
