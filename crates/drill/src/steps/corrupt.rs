@@ -299,7 +299,12 @@ impl Corrupt {
 /// Chooses how many bytes of a file remain.
 fn shortened(content: &[u8], how: Corruption, random: &mut fastrand::Rng) -> usize {
     if how == Corruption::Truncate {
-        return content.len() / 3 * 2;
+        let length = content.len() / 3 * 2;
+        // A block that is cut between two messages looks intact. A checksum of 8 bytes follows each payload.
+        let is_between = payload_ranges(content)
+            .iter()
+            .any(|payload| payload.end + 8 == length);
+        return length - usize::from(is_between);
     } else if how == Corruption::Empty || content.len() < 2 {
         return 0;
     }
@@ -403,6 +408,14 @@ mod tests {
         assert_eq!(chosen(12, 10, Corruption::Overflow), Some((23, 4)));
         assert_eq!(chosen(12, 1000, Corruption::Overflow), Some((24, 2)));
         assert_eq!(length_bit(b"no block", Corruption::Flip), None);
+    }
+
+    #[test]
+    fn a_truncated_block_never_ends_between_two_messages() {
+        let record = record(12, 10);
+        let block = record.repeat(3);
+        let length = shortened(&block, Corruption::Truncate, &mut fastrand::Rng::new());
+        assert_eq!(length, 2 * record.len() - 1);
     }
 
     #[test]
