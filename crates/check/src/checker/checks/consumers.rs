@@ -204,17 +204,6 @@ impl<'a> StreamCheck<'a> {
     /// Returns why deliveries that did not arrive were not repeated, if enough of them explain these messages.
     fn missed_because(&self, consumer: &Consumer<'_>, messages: &[&Fingerprint]) -> Option<String> {
         let missing = messages.len() as u64;
-        if let Some((attempts, rules)) = consumer.attempts().zip(consumer.rules())
-            && missing.saturating_mul(attempts) <= consumer.missed
-        {
-            return Some(match rules.acks_each {
-                true => format!("they are not delivered again, because max_deliver is {attempts}"),
-                false => format!(
-                    "they are not delivered again, because ack_policy is {}",
-                    rules.ack_policy
-                ),
-            });
-        }
         let are_pending = match self.stream.positions.get(consumer.name) {
             Some(end) => {
                 consumer
@@ -230,6 +219,20 @@ impl<'a> StreamCheck<'a> {
                     && consumer.attempts() != Some(1)
             }
         };
+        // The missed deliveries of other messages can add up to `max_deliver`, although a pending one has attempts left.
+        let has_attempts_left = are_pending && consumer.attempts() != Some(1);
+        if let Some((attempts, rules)) = consumer.attempts().zip(consumer.rules())
+            && !has_attempts_left
+            && missing.saturating_mul(attempts) <= consumer.missed
+        {
+            return Some(match rules.acks_each {
+                true => format!("they are not delivered again, because max_deliver is {attempts}"),
+                false => format!(
+                    "they are not delivered again, because ack_policy is {}",
+                    rules.ack_policy
+                ),
+            });
+        }
         (are_pending && missing <= consumer.missed)
             .then(|| String::from("the drill did not wait until ack_wait had passed"))
     }
