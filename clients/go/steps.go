@@ -759,7 +759,8 @@ type AddNodeOptions struct {
 
 // AddNode runs the step "add_node". Add a new node with an empty disk.
 //
-// A drill can add at most 64 nodes.
+// Clients can reconnect to the new node. A single server first restarts as a member of
+// a cluster. A drill can add at most 64 nodes.
 //
 // Returns the new node.
 func (d *Drill) AddNode(options ...AddNodeOptions) string {
@@ -860,6 +861,32 @@ type StreamPeerRemoveOptions struct {
 func (d *Drill) StreamPeerRemove(stream string, node string, options ...StreamPeerRemoveOptions) string {
 	d.t.Helper()
 	return d.run("stream_peer_remove", Fields{"stream": stream, "node": node}, options)[0]
+}
+
+// EvacuateOptions are the optional fields of [Drill.Evacuate].
+type EvacuateOptions struct {
+	// Move only this stream.
+	Stream string `step:"stream"`
+	// Name for the node in later steps.
+	Name string `step:"as"`
+	// Time limit [default: 60s].
+	Within time.Duration `step:"within"`
+	// The servers have to reject the request.
+	Fails bool `step:"fails"`
+}
+
+// Evacuate runs the step "evacuate". Move the streams and consumers of a running node
+// to other nodes, and wait until they are complete there.
+//
+// Servers before 2.15 get a request to move each stream. The node stays in the meta
+// group.
+//
+// Returns the node by its name.
+//
+// node: Node to evacuate.
+func (d *Drill) Evacuate(node string, options ...EvacuateOptions) string {
+	d.t.Helper()
+	return d.run("evacuate", Fields{"node": node}, options)[0]
 }
 
 // StepDownOptions are the optional fields of [Drill.StepDown].
@@ -1048,6 +1075,16 @@ type EnsureStreamsOptions struct {
 func (d *Drill) EnsureStreams(options ...EnsureStreamsOptions) {
 	d.t.Helper()
 	d.run("ensure_streams", Fields{}, options)
+}
+
+// Redeclare runs the step "redeclare". Create the existing streams and consumers again
+// with the same configurations, as many services do at each start.
+//
+// That must change nothing, also while a node is away. Each request is sent once, and a
+// refusal is noted.
+func (d *Drill) Redeclare() {
+	d.t.Helper()
+	d.run("redeclare", Fields{}, nil)
 }
 
 // CreateConsumerOptions are the optional fields of [Drill.CreateConsumer].
@@ -1493,8 +1530,8 @@ type WaitReplicasOptions struct {
 	Within time.Duration `step:"within"`
 }
 
-// WaitReplicas runs the step "wait_replicas". Wait until a stream has complete
-// replicas, and its standby the same messages.
+// WaitReplicas runs the step "wait_replicas". Wait until a stream and its durable
+// consumers have complete replicas, and its standby the same messages.
 //
 // stream: Stream to wait for.
 func (d *Drill) WaitReplicas(stream string, options ...WaitReplicasOptions) {

@@ -66,6 +66,15 @@ fn unhealthy_servers_fail_a_drill_and_their_state_is_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_redeclaration_reaches_the_meta_group_while_the_stream_is_away() {
+    let options = ["--server-version", "2.14.4", "--fail-on-known"];
+    let drill = "nats-8449-redeclared-while-away";
+    let run = run_with(&Lifeboat::new(), drill, &options, 10);
+    assert_eq!(run["lost"], 200, "{run}");
+}
+
+#[test]
 fn a_result_names_the_versions_that_ran() {
     let lifeboat = Lifeboat::new();
     let body = r#"

@@ -1025,17 +1025,22 @@ class Steps(ABC):
         self,
         *,
         name: str | None = None,
+        tags: Sequence[str] | None = None,
     ) -> str:
         """Add a new node with an empty disk.
 
-        A drill can add at most 64 nodes.
+        Clients can reconnect to the new node. A single server first restarts as a
+        member of a cluster. A drill can add at most 64 nodes.
 
         Returns the new node.
 
         :param name: Name for the node in later steps.
+
+        :param tags: Server tags of the node, such as `zone:b`.
         """
         fields = {
             "as": name,
+            "tags": tags,
         }
         return (await self.step("add_node", fields))[0]
 
@@ -1154,12 +1159,49 @@ class Steps(ABC):
         }
         return (await self.step("stream_peer_remove", fields))[0]
 
+    async def evacuate(
+        self,
+        node: str,
+        *,
+        stream: str | None = None,
+        name: str | None = None,
+        within: Duration | None = None,
+        fails: bool = False,
+    ) -> str:
+        """Move the streams and consumers of a running node to other nodes, and wait
+        until they are complete there.
+
+        Servers before 2.15 get a request to move each stream. The node stays in the
+        meta group.
+
+        Returns the node by its name.
+
+        :param node: Node to evacuate.
+
+        :param stream: Move only this stream.
+
+        :param name: Name for the node in later steps.
+
+        :param within: Time limit [default: 60s].
+
+        :param fails: The servers have to reject the request.
+        """
+        fields = {
+            "node": node,
+            "stream": stream,
+            "as": name,
+            "within": duration_text(within),
+            "fails": fails or None,
+        }
+        return (await self.step("evacuate", fields))[0]
+
     async def step_down(
         self,
         stream: str,
         *,
         to: str | None = None,
         consumer: str | None = None,
+        fails: bool = False,
     ) -> None:
         """Make the leader of a stream, or of one of its consumers, step down.
 
@@ -1169,11 +1211,14 @@ class Steps(ABC):
         other node].
 
         :param consumer: Consumer whose leader steps down instead.
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "to": to,
             "consumer": consumer,
+            "fails": fails or None,
         }
         await self.step("step_down", fields)
 
@@ -1360,6 +1405,7 @@ class Steps(ABC):
         *,
         again: bool = False,
         within: Duration | None = None,
+        fails: bool = False,
     ) -> None:
         """Create a stream of the scenario with its consumers. It does not exist before
         this step, and the workload waits for it.
@@ -1370,11 +1416,14 @@ class Steps(ABC):
         messages after it was deleted or lost.
 
         :param within: Time limit [default: 60s].
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "again": again or None,
             "within": duration_text(within),
+            "fails": fails or None,
         }
         await self.step("create_stream", fields)
 
@@ -1396,6 +1445,18 @@ class Steps(ABC):
         }
         await self.step("ensure_streams", fields)
 
+    async def redeclare(
+        self,
+    ) -> None:
+        """Create the existing streams and consumers again with the same configurations,
+        as many services do at each start.
+
+        That must change nothing, also while a node is away. Each request is sent once,
+        and a refusal is noted.
+        """
+        fields = None
+        await self.step("redeclare", fields)
+
     async def create_consumer(
         self,
         stream: str,
@@ -1403,6 +1464,7 @@ class Steps(ABC):
         *,
         config: Mapping[str, object] | None = None,
         within: Duration | None = None,
+        fails: bool = False,
     ) -> None:
         """Create a consumer, which does not exist before this step.
 
@@ -1417,12 +1479,15 @@ class Steps(ABC):
         :param config: Fields of the consumer configuration, as the server names them.
 
         :param within: Time limit [default: 60s].
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "consumer": consumer,
             "config": config,
             "within": duration_text(within),
+            "fails": fails or None,
         }
         await self.step("create_consumer", fields)
 
@@ -1433,6 +1498,7 @@ class Steps(ABC):
         config: Mapping[str, object],
         *,
         within: Duration | None = None,
+        fails: bool = False,
     ) -> None:
         """Update the configuration of a consumer.
 
@@ -1446,12 +1512,15 @@ class Steps(ABC):
         :param config: Fields to change, as the server names them.
 
         :param within: Time limit [default: 60s].
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "consumer": consumer,
             "config": config,
             "within": duration_text(within),
+            "fails": fails or None,
         }
         await self.step("update_consumer", fields)
 
@@ -1461,6 +1530,7 @@ class Steps(ABC):
         consumer: str,
         *,
         within: Duration | None = None,
+        fails: bool = False,
     ) -> None:
         """Delete a consumer.
 
@@ -1469,11 +1539,14 @@ class Steps(ABC):
         :param consumer: Consumer to delete.
 
         :param within: Time limit [default: 60s].
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "consumer": consumer,
             "within": duration_text(within),
+            "fails": fails or None,
         }
         await self.step("delete_consumer", fields)
 
@@ -1483,6 +1556,7 @@ class Steps(ABC):
         *,
         keep: int | None = None,
         subject: str | None = None,
+        fails: bool = False,
     ) -> None:
         """Purge a stream.
 
@@ -1492,11 +1566,14 @@ class Steps(ABC):
 
         :param subject: Purge only the subjects that match this filter; not for a stream
         with sources.
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "keep": keep,
             "subject": subject,
+            "fails": fails or None,
         }
         await self.step("purge", fields)
 
@@ -1504,16 +1581,21 @@ class Steps(ABC):
         self,
         stream: str,
         every: int,
+        *,
+        fails: bool = False,
     ) -> None:
         """Delete every n-th message of a stream.
 
         :param stream: Stream with the messages.
 
         :param every: Delete one of this many messages (1 to 10000000).
+
+        :param fails: The servers have to reject the request.
         """
         fields = {
             "stream": stream,
             "every": every,
+            "fails": fails or None,
         }
         await self.step("delete_messages", fields)
 
@@ -1992,7 +2074,8 @@ class Steps(ABC):
         replicas: int | None = None,
         within: Duration | None = None,
     ) -> None:
-        """Wait until a stream has complete replicas, and its standby the same messages.
+        """Wait until a stream and its durable consumers have complete replicas, and its
+        standby the same messages.
 
         :param stream: Stream to wait for.
 

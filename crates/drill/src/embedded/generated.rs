@@ -674,7 +674,8 @@ impl RunningDrill {
 
     /// Add a new node with an empty disk.
     ///
-    /// A drill can add at most 64 nodes.
+    /// Clients can reconnect to the new node. A single server first restarts as a
+    /// member of a cluster. A drill can add at most 64 nodes.
     ///
     /// Returns the new node.
     pub async fn add_node(&mut self) -> Result<Node> {
@@ -683,7 +684,8 @@ impl RunningDrill {
 
     /// Add a new node with an empty disk.
     ///
-    /// A drill can add at most 64 nodes.
+    /// Clients can reconnect to the new node. A single server first restarts as a
+    /// member of a cluster. A drill can add at most 64 nodes.
     ///
     /// Returns the new node.
     pub async fn add_node_with(&mut self, options: AddNodeOptions) -> Result<Node> {
@@ -804,6 +806,32 @@ impl RunningDrill {
     /// `node`: Node to remove.
     pub async fn stream_peer_remove_with(&mut self, stream: &str, node: impl Into<Node>, options: StreamPeerRemoveOptions) -> Result<Node> {
         self.run_on_node("stream_peer_remove", node.into(), options.0.text("stream", stream)).await
+    }
+
+    /// Move the streams and consumers of a running node to other nodes, and wait until
+    /// they are complete there.
+    ///
+    /// Servers before 2.15 get a request to move each stream. The node stays in the
+    /// meta group.
+    ///
+    /// Returns the node by its name.
+    ///
+    /// `node`: Node to evacuate.
+    pub async fn evacuate(&mut self, node: impl Into<Node>) -> Result<Node> {
+        self.run_on_node("evacuate", node.into(), Fields::default()).await
+    }
+
+    /// Move the streams and consumers of a running node to other nodes, and wait until
+    /// they are complete there.
+    ///
+    /// Servers before 2.15 get a request to move each stream. The node stays in the
+    /// meta group.
+    ///
+    /// Returns the node by its name.
+    ///
+    /// `node`: Node to evacuate.
+    pub async fn evacuate_with(&mut self, node: impl Into<Node>, options: EvacuateOptions) -> Result<Node> {
+        self.run_on_node("evacuate", node.into(), options.0).await
     }
 
     /// Make the leader of a stream, or of one of its consumers, step down.
@@ -981,6 +1009,15 @@ impl RunningDrill {
         self.run_step("ensure_streams", options.0).await
     }
 
+    /// Create the existing streams and consumers again with the same configurations, as
+    /// many services do at each start.
+    ///
+    /// That must change nothing, also while a node is away. Each request is sent once,
+    /// and a refusal is noted.
+    pub async fn redeclare(&mut self) -> Result {
+        self.run_step("redeclare", Fields::default()).await
+    }
+
     /// Create a consumer, which does not exist before this step.
     ///
     /// The workload reads the consumer, unless the stream lists it as idle or external.
@@ -1074,6 +1111,15 @@ impl RunningDrill {
     /// `every`: Delete one of this many messages (1 to 10000000).
     pub async fn delete_messages(&mut self, stream: &str, every: u64) -> Result {
         self.run_step("delete_messages", Fields::default().text("stream", stream).number("every", every)).await
+    }
+
+    /// Delete every n-th message of a stream.
+    ///
+    /// `stream`: Stream with the messages.
+    ///
+    /// `every`: Delete one of this many messages (1 to 10000000).
+    pub async fn delete_messages_with(&mut self, stream: &str, every: u64, options: DeleteMessagesOptions) -> Result {
+        self.run_step("delete_messages", options.0.text("stream", stream).number("every", every)).await
     }
 
     /// Delete a stream, and wait until it is gone.
@@ -1361,14 +1407,16 @@ impl RunningDrill {
         self.run_step("wait_ready", options.0).await
     }
 
-    /// Wait until a stream has complete replicas, and its standby the same messages.
+    /// Wait until a stream and its durable consumers have complete replicas, and its
+    /// standby the same messages.
     ///
     /// `stream`: Stream to wait for.
     pub async fn wait_replicas(&mut self, stream: &str) -> Result {
         self.run_step("wait_replicas", Fields::default().text("stream", stream)).await
     }
 
-    /// Wait until a stream has complete replicas, and its standby the same messages.
+    /// Wait until a stream and its durable consumers have complete replicas, and its
+    /// standby the same messages.
     ///
     /// `stream`: Stream to wait for.
     pub async fn wait_replicas_with(&mut self, stream: &str, options: WaitReplicasOptions) -> Result {
@@ -2178,6 +2226,11 @@ impl AddNodeOptions {
     pub fn name(self, name: &str) -> Self {
         Self(self.0.text("as", name))
     }
+
+    /// Server tags of the node, such as `zone:b`.
+    pub fn tags(self, tags: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self(self.0.texts("tags", tags))
+    }
 }
 
 /// The options of [`RunningDrill::rename_node_with`].
@@ -2265,6 +2318,38 @@ impl StreamPeerRemoveOptions {
     }
 }
 
+/// The options of [`RunningDrill::evacuate_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct EvacuateOptions(Fields);
+
+impl EvacuateOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Move only this stream.
+    pub fn stream(self, stream: &str) -> Self {
+        Self(self.0.text("stream", stream))
+    }
+
+    /// Name for the node in later steps.
+    pub fn name(self, name: &str) -> Self {
+        Self(self.0.text("as", name))
+    }
+
+    /// Time limit [default: 60s].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
+    }
+}
+
 /// The options of [`RunningDrill::step_down_with`].
 #[derive(Debug, Clone, Default)]
 #[must_use]
@@ -2285,6 +2370,11 @@ impl StepDownOptions {
     /// Consumer whose leader steps down instead.
     pub fn consumer(self, consumer: &str) -> Self {
         Self(self.0.text("consumer", consumer))
+    }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
     }
 }
 
@@ -2427,6 +2517,11 @@ impl CreateStreamOptions {
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
+    }
 }
 
 /// The options of [`RunningDrill::ensure_streams_with`].
@@ -2466,6 +2561,11 @@ impl CreateConsumerOptions {
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
+    }
 }
 
 /// The options of [`RunningDrill::update_consumer_with`].
@@ -2483,6 +2583,11 @@ impl UpdateConsumerOptions {
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
+    }
 }
 
 /// The options of [`RunningDrill::delete_consumer_with`].
@@ -2499,6 +2604,11 @@ impl DeleteConsumerOptions {
     /// Time limit [default: 60s].
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
+    }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
     }
 }
 
@@ -2521,6 +2631,28 @@ impl PurgeOptions {
     /// Purge only the subjects that match this filter; not for a stream with sources.
     pub fn subject(self, subject: &str) -> Self {
         Self(self.0.text("subject", subject))
+    }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
+    }
+}
+
+/// The options of [`RunningDrill::delete_messages_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DeleteMessagesOptions(Fields);
+
+impl DeleteMessagesOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// The servers have to reject the request.
+    pub fn fails(self, fails: bool) -> Self {
+        Self(self.0.flag("fails", fails))
     }
 }
 

@@ -158,6 +158,15 @@ impl Intent {
             .cloned()
     }
 
+    /// Returns the name and the requested configuration of each consumer that was created, and not deleted.
+    pub(crate) fn existing_consumers(&self, stream: &StreamSpec) -> Vec<(String, Config)> {
+        let consumers = stream.all_consumers().filter_map(|name| {
+            let intent = self.consumer(&stream.name, name)?;
+            (!intent.is_deleted).then(|| (name.clone(), intent.requested))
+        });
+        consumers.collect()
+    }
+
     pub(crate) fn set_consumer(&mut self, stream: &str, name: &str, consumer: ConsumerIntent) {
         self.stream(stream)
             .consumers

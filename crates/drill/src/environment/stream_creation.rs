@@ -106,19 +106,14 @@ pub(crate) async fn create_if_missing(
     within: Duration,
 ) -> Result<(), String> {
     let name = &stream.name;
-    let consumers = stream
-        .all_consumers()
-        .filter_map(|consumer| Some((consumer, context.intent.lock().consumer(name, consumer)?)));
-    let consumers = Vec::from_iter(consumers.filter(|(_, intent)| !intent.is_deleted));
+    let consumers = context.intent.lock().existing_consumers(stream);
     let create = || async {
         if connection.stream_config(name).await?.is_none() {
             try_put_stream(connection, stream, context.setup.cluster.nodes).await?;
         }
-        for (consumer, intent) in &consumers {
+        for (consumer, requested) in &consumers {
             if connection.consumer_config(name, consumer).await?.is_none() {
-                connection
-                    .create_consumer(name, &json!(intent.requested))
-                    .await?;
+                connection.create_consumer(name, &json!(requested)).await?;
             }
         }
         Ok(())

@@ -235,6 +235,7 @@ registry! {
     update::Update,
     create_stream::CreateStream,
     ensure_streams::EnsureStreams,
+    redeclare::Redeclare,
     create_consumer::CreateConsumer,
     update_consumer::UpdateConsumer,
     delete_consumer::DeleteConsumer,
