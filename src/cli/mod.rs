@@ -2,6 +2,7 @@
 
 mod audit;
 mod catalogue;
+mod compare;
 mod config_files;
 mod connect;
 mod drill;
@@ -32,6 +33,7 @@ use crate::compat::command_line::rewrite;
 use crate::ui;
 
 pub(crate) use audit::{Audit, SystemLogin};
+pub(crate) use compare::Compare;
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
 pub(crate) use drill::{Drill, DrillInit, DrillMatrix, DrillRun};
@@ -207,7 +209,7 @@ pub(crate) enum Command {
     /// or from another matrix, nothing is written. Otherwise the table and the exit code are those of the whole matrix.
     #[command(after_help = merge::MERGE_HELP)]
     Merge(Merge),
-    /// Manage nats-server binaries
+    /// Download nats-server binaries, and compare their answers
     #[command(subcommand)]
     Servers(Servers),
     /// Print the JSON schema of scenario files or of JSON output
@@ -250,6 +252,11 @@ pub(crate) enum Servers {
         #[arg(required = true)]
         versions: Vec<String>,
     },
+    /// Send the same random requests to two servers, and list where their answers differ
+    ///
+    /// Each difference is repeated and shrunk. The exit code is 0 without differences, and 10 with some. A difference does
+    /// not say which side is wrong.
+    Compare(Box<Compare>),
 }
 
 #[cfg(test)]

@@ -125,6 +125,18 @@ pub(crate) struct ServerArgs {
     pub offline: bool,
 }
 
+impl ServerArgs {
+    /// Takes an argument that is a version or the path of a binary.
+    pub(crate) fn named(name: &str, offline: bool) -> std::io::Result<Self> {
+        let is_path = name.contains('/') || std::path::Path::new(name).is_file();
+        Ok(Self {
+            server_binary: is_path.then(|| std::path::absolute(name)).transpose()?,
+            server_version: (!is_path).then(|| name.to_owned()),
+            offline,
+        })
+    }
+}
+
 /// How the table of a matrix is reported.
 #[derive(Debug, Args)]
 pub(crate) struct TableArgs {

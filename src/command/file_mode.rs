@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 
 use rustix::fs::Mode;
 
-use crate::cli::Command;
+use crate::cli::{Command, Servers};
 
 static USER_UMASK: OnceLock<Mode> = OnceLock::new();
 
@@ -15,7 +15,7 @@ static USER_UMASK: OnceLock<Mode> = OnceLock::new();
 pub(super) fn make_private(command: &Command) {
     let is_public = matches!(
         command,
-        Command::Servers(_)
+        Command::Servers(Servers::List { .. } | Servers::Fetch { .. })
             | Command::Schema { .. }
             | Command::Completions { .. }
             | Command::Man { .. }

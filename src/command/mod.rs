@@ -82,6 +82,9 @@ async fn run_command(cli: Cli) -> Exit {
         }
         Command::Lab(lab) => Box::pin(run_lab(*lab)).await,
         Command::Servers(Servers::List { json }) => servers::list(json),
+        Command::Servers(Servers::Compare(options)) => {
+            Box::pin(unless_interrupted(drill::compare::run(*options))).await
+        }
         Command::Servers(Servers::Fetch { versions }) => {
             unless_interrupted(servers::fetch(&versions)).await
         }

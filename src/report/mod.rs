@@ -10,6 +10,7 @@ mod catalogue;
 mod cluster;
 mod comparison;
 mod deprecated;
+pub(crate) mod differences;
 mod explore;
 mod json;
 mod junit;

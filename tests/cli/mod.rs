@@ -1,6 +1,7 @@
 //! The program as a whole: its options, input, logins, terminal and installation.
 
 mod action;
+mod compare;
 mod connect;
 mod input;
 mod install;

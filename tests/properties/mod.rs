@@ -7,6 +7,7 @@ mod generated;
 mod hostile;
 mod html_report;
 mod recorded;
+mod restored_answers;
 mod scenario;
 mod streams;
 

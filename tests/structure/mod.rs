@@ -11,9 +11,10 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 9] = [
+const CRATES: [&str; 10] = [
     "crates/archive",
     "crates/check",
+    "crates/compare",
     "crates/drill",
     "crates/engine",
     "harness",

@@ -1,0 +1,39 @@
+//! The inside of `lifeboat servers compare`. This crate offers no stable API.
+//!
+//! Two sides get the same random requests, and have to give the same answers. That needs no model of the server, so a new
+//! feature of JetStream is one row in `vocabulary.toml`.
+//!
+//! ```text
+//! vocabulary → draw → sequence → server, session (each side) → answers → mismatch → reduce → difference
+//!                ▲                                                                               │
+//!                └──────────────────────── pattern: avoid it from now on ◀───────────────────────┘
+//! ```
+#![doc(hidden)]
+
+mod answer;
+mod client;
+mod difference;
+mod draw;
+mod operation;
+mod pair;
+mod pattern;
+mod reduce;
+mod restore;
+mod search;
+mod server;
+mod session;
+mod side;
+mod vocabulary;
+mod witness;
+
+pub use answer::{Mismatch, Rank};
+pub use client::Request;
+pub use difference::{Difference, Regression, SavedDifference};
+pub use draw::Template;
+pub use operation::Operation;
+pub use search::{Comparison, Search, Tally, replay};
+pub use side::{Conditions, Side};
+
+/// Why a side could not be started or used. What a server responds is an answer, and never an error.
+pub type Error = Box<dyn std::error::Error + Send + Sync>;
+type Result<T, E = Error> = std::result::Result<T, E>;

@@ -1,0 +1,157 @@
+//! Runs a sequence on both sides, and decides whether they really disagree.
+
+use crate::Result;
+use crate::answer::{Answer, Mismatch, mismatches};
+use crate::difference::Difference;
+use crate::operation::Operation;
+use crate::server::{Pace, Server};
+use crate::side::{Conditions, Interruption, Side};
+
+pub(crate) struct Pair {
+    servers: [Server; 2],
+    pub(crate) sides: [Side; 2],
+    /// The side that restores, if that is all in which the sides differ.
+    restorer: Option<usize>,
+    /// The answers of the last run.
+    answers: [Vec<Answer>; 2],
+}
+
+impl Pair {
+    pub(crate) fn new(sides: &[Side; 2]) -> Self {
+        let only_restores = |index: &usize| {
+            let (side, other) = (&sides[*index], &sides[1 - index]);
+            matches!(side.conditions.interruption, Some(Interruption::Restore(_)))
+                && side.server.sha256 == other.server.sha256
+                && other.conditions
+                    == Conditions {
+                        interruption: None,
+                        ..side.conditions
+                    }
+        };
+        Self {
+            servers: sides
+                .each_ref()
+                .map(|side| Server::new(side.server.clone())),
+            sides: sides.clone(),
+            restorer: (0..2).find(only_restores),
+            answers: Default::default(),
+        }
+    }
+
+    /// Returns the most serious mismatch of those that are wanted.
+    pub(crate) async fn compare(
+        &mut self,
+        sequence: &[Operation],
+        pace: Pace,
+        is_wanted: impl Fn(&Mismatch) -> bool,
+    ) -> Result<Option<Mismatch>> {
+        let [left, right] = &mut self.servers;
+        let answers = tokio::try_join!(
+            Box::pin(left.run(sequence, self.sides[0].conditions, pace)),
+            Box::pin(right.run(sequence, self.sides[1].conditions, pace))
+        )?;
+        self.answers = answers.into();
+
+        let mut found = mismatches(sequence, &self.answers[0], &self.answers[1]);
+        found.retain(is_wanted);
+        if let Some(side) = self.restorer.filter(|_| !found.is_empty()) {
+            self.excuse_by_restart(side, sequence, &mut found).await?;
+        }
+        Ok(found.into_iter().min_by_key(|mismatch| mismatch.rank))
+    }
+
+    /// Whether neither side has reached the end of the last run. Equal failures are no evidence of equal answers.
+    pub(crate) fn have_both_failed(&self) -> bool {
+        self.answers
+            .iter()
+            .all(|answers| answers.last().is_some_and(Answer::has_failed))
+    }
+
+    /// A server forgets some things whenever it loads a stream, such as the ids of deleted messages. No backup has them,
+    /// so a restored stream may also answer like a restarted one.
+    async fn excuse_by_restart(
+        &mut self,
+        side: usize,
+        sequence: &[Operation],
+        found: &mut Vec<Mismatch>,
+    ) -> Result<()> {
+        let restart = Conditions {
+            interruption: Some(Interruption::Restart),
+            in_memory: false,
+            ..self.sides[side].conditions
+        };
+        let mut on_disk = sequence.to_vec();
+        for operation in &mut on_disk {
+            operation
+                .fields
+                .retain(|field, _| field != "storage" && field != "mem_storage");
+        }
+
+        let control = Box::pin(self.servers[side].run(&on_disk, restart, Pace::Careful)).await?;
+        found.retain(|mismatch| {
+            control
+                .get(mismatch.place)
+                .is_none_or(|answer| !answer.equals_side(mismatch, side))
+        });
+        Ok(())
+    }
+
+    /// Whether both sides give the same two answers in each of several more runs.
+    pub(crate) async fn repeats(
+        &mut self,
+        sequence: &[Operation],
+        mismatch: &Mismatch,
+        runs: usize,
+    ) -> Result<bool> {
+        for _ in 0..runs {
+            if self
+                .compare(sequence, Pace::Careful, |other| other.repeats(mismatch))
+                .await?
+                .is_none()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether a mismatch is more than a delay of one side, such as a work queue that removes a message a little later.
+    pub(crate) async fn lasts(
+        &mut self,
+        sequence: &[Operation],
+        mismatch: &Mismatch,
+    ) -> Result<bool> {
+        let is_same = |other: &Mismatch| other.repeats(mismatch);
+        Ok(self
+            .compare(sequence, Pace::Patient, is_same)
+            .await?
+            .is_some())
+    }
+
+    /// Returns the difference, unless it was chance.
+    pub(crate) async fn confirm(
+        &mut self,
+        operations: Vec<Operation>,
+        mismatch: Mismatch,
+    ) -> Result<Option<Difference>> {
+        const RUNS: usize = 5;
+        if !self.repeats(&operations, &mismatch, RUNS).await?
+            || !self.lasts(&operations, &mismatch).await?
+        {
+            return Ok(None);
+        }
+        // One side can have sent more, such as a read for each of its messages.
+        let answers = self.answers[0].iter().zip(&self.answers[1]);
+        let requests = answers.map(|(left, right)| {
+            std::cmp::max_by_key(&left.requests, &right.requests, |requests| requests.len()).clone()
+        });
+        Ok(Some(Difference {
+            requests: requests.collect(),
+            operations,
+            mismatch,
+            sides: self.sides.clone(),
+            changed_in: None,
+            regression: None,
+        }))
+    }
+}

@@ -1,0 +1,224 @@
+//! Keeps known differences out of new sequences. After a difference, the sides have other data, so a frequent one would hide
+//! all that follow it.
+//!
+//! The ingredients of a sequence have names such as `purge`, `purge.keep` and `create_stream.retention=interest`.
+
+use std::collections::BTreeSet;
+
+use fastrand::Rng;
+use semver::{Version, VersionReq};
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::answer::{Mismatch, Rank};
+use crate::difference::Difference;
+use crate::operation::{Kind, Operation};
+use crate::side::Side;
+use crate::vocabulary::VOCABULARY;
+
+/// Nearly every sequence has these, so they tell no differences apart.
+const COMMON: &str =
+    "create_stream publish interrupt read_all* *.subject *.count *.consumer fetch.batch ack.skip";
+
+const EXAMPLES_OF_A_COUNTER: usize = 3;
+
+/// Both fields have names with wildcards, separated by spaces.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Pattern {
+    /// A sequence fits if it has an ingredient from each entry.
+    needs: Vec<Names>,
+    /// If this is set, such a sequence runs, and these answers are ignored. Otherwise, it loses an ingredient.
+    ignores: Option<Names>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(from = "String")]
+struct Names(Vec<glob::Pattern>);
+
+/// An entry of `intended.toml`, which explains the fields.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Intended {
+    conditions: Option<String>,
+    servers: Option<VersionReq>,
+    changed_in: Option<Version>,
+    #[serde(flatten)]
+    pub(crate) pattern: Pattern,
+    pub(crate) reason: String,
+}
+
+pub(crate) type Ingredients = BTreeSet<String>;
+
+impl From<String> for Names {
+    fn from(text: String) -> Self {
+        Self(text.split(' ').flat_map(glob::Pattern::new).collect())
+    }
+}
+
+impl Names {
+    fn only(name: &str) -> Self {
+        Self(
+            glob::Pattern::new(&glob::Pattern::escape(name))
+                .into_iter()
+                .collect(),
+        )
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.0.iter().any(|pattern| pattern.matches(name))
+    }
+}
+
+impl Intended {
+    pub(crate) fn between(sides: &[Side; 2]) -> Vec<Self> {
+        #[derive(Deserialize)]
+        struct File {
+            intended: Vec<Intended>,
+        }
+        let file: File = toml::from_str(include_str!("intended.toml"))
+            .expect("each comparison in the tests reads it");
+        file.intended
+            .into_iter()
+            .filter(|intended| intended.applies_to(sides))
+            .collect()
+    }
+
+    fn applies_to(&self, sides: &[Side; 2]) -> bool {
+        let fits = |side: &Side| {
+            self.conditions
+                .as_ref()
+                .is_none_or(|words| words.split(' ').any(|word| side.conditions.has(word)))
+                && self
+                    .servers
+                    .as_ref()
+                    .is_none_or(|servers| servers.matches(&side.release()))
+        };
+        let is_between =
+            |version: &Version| (sides[0].release() < *version) != (sides[1].release() < *version);
+        match &self.changed_in {
+            Some(version) => is_between(version),
+            None => fits(&sides[0]) != fits(&sides[1]),
+        }
+    }
+}
+
+impl Pattern {
+    pub(crate) fn of(difference: &Difference) -> Self {
+        let common = Names::from(COMMON.to_owned());
+        let all = ingredients(&difference.operations);
+        let needs = Vec::from_iter(
+            all.iter()
+                .filter(|name| !common.has(name))
+                .map(|name| Names::only(name)),
+        );
+
+        let mismatch = &difference.mismatch;
+        let is_harmless = mismatch.rank == Rank::Counters || needs.is_empty();
+        Self {
+            ignores: is_harmless.then(|| Names::only(&mismatch.answer)),
+            needs,
+        }
+    }
+
+    /// Returns what a search avoids after a difference. A counter that is calculated in a new way differs in many
+    /// combinations, and shrinking them all would leave no time for messages.
+    pub(crate) fn after(difference: &Difference, earlier: &[Difference]) -> Self {
+        let mismatch = &difference.mismatch;
+        let examples = earlier
+            .iter()
+            .filter(|other| other.mismatch.answer == mismatch.answer);
+        let mut pattern = Self::of(difference);
+        if mismatch.rank == Rank::Counters && examples.count() + 1 >= EXAMPLES_OF_A_COUNTER {
+            pattern.needs.clear();
+        }
+        pattern
+    }
+
+    fn fits(&self, ingredients: &Ingredients) -> bool {
+        self.needs
+            .iter()
+            .all(|names| ingredients.iter().any(|ingredient| names.has(ingredient)))
+    }
+
+    pub(crate) fn ignores(&self, ingredients: &Ingredients, mismatch: &Mismatch) -> bool {
+        self.ignores.is_some() && self.explains(ingredients, mismatch)
+    }
+
+    pub(crate) fn explains(&self, ingredients: &Ingredients, mismatch: &Mismatch) -> bool {
+        self.ignores
+            .as_ref()
+            .is_none_or(|answers| answers.has(&mismatch.answer))
+            && self.fits(ingredients)
+    }
+}
+
+/// Removes a random need of each pattern that fits, so that each ingredient is still tried in other combinations.
+pub(crate) fn avoid(patterns: &[Pattern], sequence: &mut Vec<Operation>, rng: &mut Rng) {
+    let mut present = None;
+    for pattern in patterns.iter().filter(|pattern| pattern.ignores.is_none()) {
+        if pattern.fits(present.get_or_insert_with(|| ingredients(sequence)))
+            && let Some(names) = rng.choice(&pattern.needs)
+        {
+            sequence.retain(|operation| !names.has(&operation.kind.to_string()));
+            for operation in sequence.iter_mut() {
+                operation
+                    .fields
+                    .retain(|field, value| !names.has(&name_of(operation.kind, field, value)));
+            }
+            present = None;
+        }
+    }
+}
+
+pub(crate) fn ingredients(sequence: &[Operation]) -> Ingredients {
+    let names = sequence.iter().flat_map(|operation| {
+        let fields = operation
+            .fields
+            .iter()
+            .map(|(field, value)| name_of(operation.kind, field, value));
+        fields.chain([operation.kind.to_string()])
+    });
+    names.collect()
+}
+
+fn name_of(kind: Kind, field: &str, value: &Value) -> String {
+    match value.as_str().filter(|_| VOCABULARY.has_choices(field)) {
+        Some(choice) => format!("{kind}.{field}={choice}"),
+        None => format!("{kind}.{field}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sequence_loses_either_need_of_a_pattern_but_not_both() {
+        let patterns =
+            [
+                toml::from_str(r#"needs = ["*.retention=interest", "purge delete_message"]"#)
+                    .unwrap(),
+            ];
+        let outcomes = |retention: &str| {
+            Vec::from_iter(BTreeSet::from_iter((0..20).map(|seed| {
+                let mut sequence = vec![
+                    Operation::new(Kind::CreateStream).with("retention", retention),
+                    Operation::new(Kind::Purge),
+                ];
+                avoid(&patterns, &mut sequence, &mut Rng::with_seed(seed));
+                Vec::from_iter(sequence.iter().map(ToString::to_string)).join("; ")
+            })))
+        };
+        assert_eq!(
+            outcomes("interest"),
+            [
+                r#"create_stream retention="interest""#,
+                "create_stream; purge"
+            ]
+        );
+        assert_eq!(
+            outcomes("limits"),
+            [r#"create_stream retention="limits"; purge"#]
+        );
+    }
+}

@@ -1,0 +1,313 @@
+//! Searches for differences with several workers, each of which has its own servers.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use fastrand::Rng;
+use serde::Serialize;
+use tokio::task::JoinSet;
+
+use crate::Result;
+use crate::answer::Mismatch;
+use crate::difference::{Difference, SavedDifference};
+use crate::draw::{Generator, Template};
+use crate::operation::Operation;
+use crate::pair::Pair;
+use crate::pattern::{Intended, Pattern, avoid, ingredients};
+use crate::reduce::Reduction;
+use crate::server::Pace;
+use crate::side::Side;
+
+/// How long a reduction may continue after the time limit.
+const OVERTIME: Duration = Duration::from_secs(20);
+const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+const CLAIM_RETRY: Duration = Duration::from_millis(50);
+/// A search ends with this many, so that its memory is bounded.
+const MAX_DIFFERENCES: usize = 200;
+
+pub struct Search {
+    /// The workers are divided among these. A difference that one pair has shown is avoided by all.
+    pub pairs: Vec<[Side; 2]>,
+    pub seed: u64,
+    pub time_limit: Duration,
+    pub max_sequences: u64,
+    pub workers: usize,
+    /// Without templates, the configurations are drawn too.
+    pub templates: Vec<Template>,
+}
+
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub struct Tally {
+    pub sequences: u64,
+    /// The sequences whose mismatch did not repeat.
+    pub unrepeatable: u64,
+    /// The sequences that neither side has finished.
+    pub failed: u64,
+}
+
+#[derive(Debug, Default, Serialize)]
+pub struct Comparison {
+    #[serde(flatten)]
+    pub tally: Tally,
+    /// The most serious and the shortest ones come first.
+    pub differences: Vec<Difference>,
+    /// The intended differences, which were not compared.
+    pub intended: BTreeSet<String>,
+}
+
+/// What the workers share.
+struct Board {
+    deadline: Instant,
+    max_sequences: u64,
+    state: Mutex<State>,
+}
+
+struct State {
+    rng: Rng,
+    comparison: Comparison,
+    /// Those of the differences so far.
+    patterns: Arc<Vec<Pattern>>,
+    /// The answers whose mismatch a worker reduces. At first, all workers meet the same frequent one.
+    claimed: BTreeSet<String>,
+}
+
+struct Worker {
+    board: Arc<Board>,
+    pair: Pair,
+    generator: Generator,
+    intended: Arc<[Pattern]>,
+}
+
+impl Tally {
+    /// Whether the sides have agreed in most sequences, if there is no difference.
+    pub fn is_conclusive(self) -> bool {
+        (self.unrepeatable + self.failed) * 2 < self.sequences
+    }
+}
+
+impl Search {
+    /// `on_progress` also gets the number of differences so far.
+    pub async fn run(self, on_progress: impl Fn(Tally, usize)) -> Result<Comparison> {
+        let board = Arc::new(Board {
+            deadline: Instant::now() + self.time_limit,
+            max_sequences: self.max_sequences,
+            state: Mutex::new(State {
+                rng: Rng::with_seed(self.seed),
+                comparison: Comparison::default(),
+                patterns: Arc::default(),
+                claimed: BTreeSet::new(),
+            }),
+        });
+
+        let templates = Arc::from(self.templates);
+        let mut workers = JoinSet::new();
+        let pairs = self.pairs.iter().cycle();
+        for sides in pairs.take(self.workers.max(self.pairs.len())) {
+            workers.spawn(Worker::new(&board, sides, &templates).work());
+        }
+        loop {
+            match tokio::time::timeout(PROGRESS_EVERY, workers.join_next()).await {
+                Ok(Some(outcome)) => outcome??,
+                Ok(None) => break,
+                Err(_) => {
+                    let comparison = &board.state().comparison;
+                    on_progress(comparison.tally, comparison.differences.len());
+                }
+            }
+        }
+
+        let mut comparison = std::mem::take(&mut board.state().comparison);
+        comparison.differences = group(comparison.differences);
+        Ok(comparison)
+    }
+}
+
+impl Worker {
+    fn new(board: &Arc<Board>, sides: &[Side; 2], templates: &Arc<[Template]>) -> Self {
+        let (patterns, reasons): (Vec<_>, Vec<_>) = Intended::between(sides)
+            .into_iter()
+            .map(|intended| (intended.pattern, intended.reason))
+            .unzip();
+        board.state().comparison.intended.extend(reasons);
+
+        let is_interrupted = |side: &Side| side.conditions.interruption.is_some();
+        Self {
+            board: Arc::clone(board),
+            pair: Pair::new(sides),
+            generator: Generator {
+                oldest: sides[0].release().min(sides[1].release()),
+                interrupts: sides.iter().any(is_interrupted),
+                templates: Arc::clone(templates),
+            },
+            intended: patterns.into(),
+        }
+    }
+
+    async fn work(mut self) -> Result<()> {
+        while let Some(mut rng) = self.board.begin_sequence() {
+            let mut sequence = self.generator.draw(rng.u64(..));
+            avoid(&self.intended, &mut sequence, &mut rng);
+            avoid(&self.board.patterns(), &mut sequence, &mut rng);
+
+            let is_wanted = |mismatch: &Mismatch| {
+                !is_explained(&self.intended, &sequence, mismatch)
+                    && self.board.is_new(&sequence, mismatch)
+            };
+            match self.pair.compare(&sequence, Pace::Fast, is_wanted).await? {
+                Some(mismatch) => self.investigate(sequence, mismatch).await?,
+                None if self.pair.have_both_failed() => {
+                    self.board.state().comparison.tally.failed += 1;
+                }
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Repeats and shrinks a mismatch, unless another worker finds its cause meanwhile.
+    async fn investigate(
+        &mut self,
+        mut sequence: Vec<Operation>,
+        mismatch: Mismatch,
+    ) -> Result<()> {
+        let board = &self.board;
+        sequence.truncate(mismatch.place + 1);
+        if !self.pair.repeats(&sequence, &mismatch, 2).await? {
+            board.add(None);
+            return Ok(());
+        }
+
+        let answer = mismatch.answer.clone();
+        while !board.state().claimed.insert(answer.clone()) {
+            lifeboat_wait::pause_for(CLAIM_RETRY).await;
+        }
+        if board.is_new(&sequence, &mismatch) && !board.has_late_twin(&mismatch) {
+            let reduction = Reduction {
+                pair: &mut self.pair,
+                sequence,
+                mismatch,
+                deadline: board.deadline + OVERTIME,
+            };
+            board.add(Box::pin(reduction.finish()).await?);
+        }
+        board.state().claimed.remove(&answer);
+        Ok(())
+    }
+}
+
+impl Board {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn patterns(&self) -> Arc<Vec<Pattern>> {
+        Arc::clone(&self.state().patterns)
+    }
+
+    /// Returns the random numbers of another sequence, unless the search is over.
+    fn begin_sequence(&self) -> Option<Rng> {
+        let mut state = self.state();
+        let Comparison {
+            tally, differences, ..
+        } = &mut state.comparison;
+        if tally.sequences == self.max_sequences
+            || differences.len() >= MAX_DIFFERENCES
+            || Instant::now() > self.deadline
+        {
+            return None;
+        }
+        tally.sequences += 1;
+        Some(state.rng.fork())
+    }
+
+    fn is_new(&self, sequence: &[Operation], mismatch: &Mismatch) -> bool {
+        !is_explained(&self.patterns(), sequence, mismatch)
+    }
+
+    /// Whether there is no time to shrink a mismatch, and a shorter difference has the same answer.
+    fn has_late_twin(&self, mismatch: &Mismatch) -> bool {
+        Instant::now() > self.deadline
+            && self
+                .state()
+                .comparison
+                .differences
+                .iter()
+                .any(|known| known.mismatch.answer == mismatch.answer)
+    }
+
+    /// `None` stands for a mismatch that did not repeat.
+    fn add(&self, difference: Option<Difference>) {
+        let mut state = self.state();
+        let Some(difference) = difference else {
+            state.comparison.tally.unrepeatable += 1;
+            return;
+        };
+        let pattern = Pattern::after(&difference, &state.comparison.differences);
+        Arc::make_mut(&mut state.patterns).push(pattern);
+        state.comparison.differences.push(difference);
+    }
+}
+
+fn is_explained(patterns: &[Pattern], sequence: &[Operation], mismatch: &Mismatch) -> bool {
+    let ingredients = ingredients(&sequence[..=mismatch.place]);
+    patterns
+        .iter()
+        .any(|pattern| pattern.explains(&ingredients, mismatch))
+}
+
+/// Drops each difference that has all ingredients of a simpler one, and is not more serious.
+fn group(mut differences: Vec<Difference>) -> Vec<Difference> {
+    differences.sort_by_cached_key(|difference| {
+        (
+            difference.mismatch.rank,
+            ingredients(&difference.operations).len(),
+        )
+    });
+    let mut patterns: Vec<Pattern> = Vec::new();
+    differences.retain(|difference| {
+        let ingredients = ingredients(&difference.operations);
+        let is_variant = patterns
+            .iter()
+            .any(|pattern| pattern.explains(&ingredients, &difference.mismatch));
+        patterns.push(Pattern::of(difference));
+        !is_variant
+    });
+    differences
+}
+
+/// Runs a saved sequence. Only if its own answer is equal now, another one can be the difference.
+pub async fn replay(sides: &[Side; 2], saved: SavedDifference) -> Result<Comparison> {
+    let SavedDifference {
+        answer, operations, ..
+    } = saved;
+    let (intended, ingredients) = (Intended::between(sides), ingredients(&operations));
+    let is_wanted = |mismatch: &Mismatch| {
+        !intended
+            .iter()
+            .any(|intended| intended.pattern.ignores(&ingredients, mismatch))
+    };
+
+    let mut pair = Pair::new(sides);
+    let mut mismatch = pair
+        .compare(&operations, Pace::Careful, |mismatch| {
+            Some(&mismatch.answer) == answer.as_ref()
+        })
+        .await?;
+    if mismatch.is_none() {
+        mismatch = pair.compare(&operations, Pace::Careful, is_wanted).await?;
+    }
+
+    let mut comparison = Comparison::default();
+    comparison.tally.sequences = 1;
+    if let Some(mismatch) = mismatch {
+        comparison.differences.extend(
+            pair.confirm(operations[..=mismatch.place].to_vec(), mismatch)
+                .await?,
+        );
+        comparison.tally.unrepeatable = comparison.differences.is_empty().into();
+    } else {
+        comparison.tally.failed = pair.have_both_failed().into();
+    }
+    Ok(comparison)
+}

@@ -1,0 +1,211 @@
+//! The operations of consumers.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::Session;
+use super::reads::{MAX_MESSAGES, describe};
+use crate::answer::{CONTENT, SEQUENCES};
+use crate::client::{Message, Request, Subscription};
+use crate::operation::{Fields, Operation, STREAM};
+
+/// No message is delivered again because of the time.
+const ACK_WAIT_NS: u64 = 3_600_000_000_000;
+const BATCH: u64 = 100;
+/// After this silence, the consumer is asked whether it has more to deliver.
+const SILENCE: Duration = Duration::from_millis(15);
+const DELIVERED_WITHIN: Duration = Duration::from_secs(1);
+const STATE: [&str; 9] = [
+    "config",
+    "delivered.stream_seq",
+    "delivered.consumer_seq",
+    "ack_floor.stream_seq",
+    "ack_floor.consumer_seq",
+    "num_ack_pending",
+    "num_redelivered",
+    "num_pending",
+    "paused",
+];
+
+#[derive(Default)]
+pub(super) struct Consumer {
+    config: Fields,
+    /// The reply subjects of the deliveries without a response.
+    outstanding: Vec<String>,
+}
+
+impl Session {
+    pub(super) async fn put_consumer(&mut self, name: &str, mut changes: Fields) -> io::Result<()> {
+        let defaults = [
+            ("durable_name", json!(name)),
+            ("ack_policy", json!("explicit")),
+            ("ack_wait", json!(ACK_WAIT_NS)),
+        ];
+        let mut config = match self.consumers.get(name) {
+            Some(consumer) => consumer.config.clone(),
+            None => defaults
+                .into_iter()
+                .map(|(field, value)| (field.to_owned(), value))
+                .collect(),
+        };
+        // Servers reject a consumer with both kinds of filters.
+        if changes
+            .keys()
+            .any(|field| field.starts_with("filter_subject"))
+        {
+            config.retain(|field, _| !field.starts_with("filter_subject"));
+        }
+        if let Some(Value::String(subject)) = changes.get_mut("deliver_subject") {
+            subject.extend([".", name]);
+        }
+        config.extend(changes);
+
+        let body = json!({ "stream_name": STREAM, "config": config });
+        if self
+            .call(&format!("CONSUMER.CREATE.{STREAM}.{name}"), body)
+            .await?
+            .is_some()
+        {
+            self.consumer(name).config = config;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn delete_consumer(&mut self, name: &str) -> io::Result<()> {
+        self.consumers.remove(name);
+        self.ask(
+            &format!("CONSUMER.DELETE.{STREAM}.{name}"),
+            Fields::new(),
+            &[],
+        )
+        .await
+    }
+
+    pub(super) async fn reset_consumer(&mut self, name: &str, body: Fields) -> io::Result<()> {
+        self.consumer(name).outstanding.clear();
+        self.ask(
+            &format!("CONSUMER.RESET.{STREAM}.{name}"),
+            body,
+            &["reset_seq"],
+        )
+        .await
+    }
+
+    pub(super) async fn consumer_info(&mut self, name: &str) -> io::Result<()> {
+        self.ask(
+            &format!("CONSUMER.INFO.{STREAM}.{name}"),
+            Fields::new(),
+            &STATE,
+        )
+        .await
+    }
+
+    /// Takes what a consumer can deliver now. A push consumer gets a subscription for that long.
+    pub(super) async fn fetch(&mut self, name: &str, mut body: Fields) -> io::Result<()> {
+        let mut most = MAX_MESSAGES as u64;
+        let deliveries = if let Some(Value::String(subject)) =
+            self.consumer(name).config.get("deliver_subject").cloned()
+        {
+            self.client.subscribe(&subject).await?
+        } else {
+            most = body
+                .entry("batch")
+                .or_insert(json!(BATCH))
+                .as_u64()
+                .unwrap_or(1);
+            body.insert(String::from("no_wait"), json!(true));
+            let request = Request::api(
+                &format!("CONSUMER.MSG.NEXT.{STREAM}.{name}"),
+                json!(body).to_string(),
+            );
+            self.answer.requests.push(request.clone());
+            self.client.request_many(&request).await?
+        };
+
+        for _ in 0..most {
+            let Some(message) = self.next_delivery(name, deliveries).await? else {
+                break;
+            };
+            if let Some(status) = message.status() {
+                // Both say that nothing more is there.
+                if !status.starts_with("404") && !status.starts_with("408") {
+                    self.answer.reject(status, "");
+                }
+                break;
+            }
+            self.add_delivery(name, message);
+        }
+        self.client.unsubscribe(deliveries).await
+    }
+
+    /// A consumer sends no status if it pushes, or if it has reached `max_ack_pending`.
+    async fn next_delivery(
+        &mut self,
+        name: &str,
+        deliveries: Subscription,
+    ) -> io::Result<Option<Message>> {
+        let started = Instant::now();
+        let mut is_exhausted = false;
+        loop {
+            let message = self.client.next(deliveries, SILENCE).await?;
+            if message.is_some() || is_exhausted {
+                return Ok(message);
+            }
+            let info = self
+                .look_up(&format!("CONSUMER.INFO.{STREAM}.{name}"), Value::Null)
+                .await?;
+            let limit = info["config"]["max_ack_pending"].as_u64();
+            let is_blocked = info["paused"] == true
+                || limit.is_some() && info["num_ack_pending"].as_u64() >= limit;
+            let has_pushed_all = info["push_bound"] == true && info["num_pending"] == 0;
+            is_exhausted = is_blocked || has_pushed_all || started.elapsed() > DELIVERED_WITHIN;
+        }
+    }
+
+    fn add_delivery(&mut self, name: &str, message: Message) {
+        // Both forms of a reply subject end with these numbers.
+        let facts = [
+            Some("num_pending"),
+            None,
+            Some("consumer_seq"),
+            Some(SEQUENCES),
+            Some("num_delivered"),
+        ];
+        for (fact, number) in facts.into_iter().zip(message.reply.rsplit('.')) {
+            if let Some(fact) = fact {
+                self.answer.push(fact, number.parse::<u64>().ok());
+            }
+        }
+        self.answer.push(CONTENT, describe(&message));
+
+        let consumer = self.consumer(name);
+        if consumer
+            .config
+            .get("ack_policy")
+            .is_some_and(|policy| policy != "none")
+        {
+            consumer.outstanding.push(message.reply);
+        }
+    }
+
+    pub(super) async fn acknowledge(&mut self, operation: &Operation) -> io::Result<()> {
+        let outstanding = &mut self.consumer(operation.consumer()).outstanding;
+        let Some(newest) = outstanding.len().checked_sub(1) else {
+            return Ok(());
+        };
+        let request = Request {
+            subject: outstanding.remove(operation.number("skip").unwrap_or(0).min(newest)),
+            headers: Vec::new(),
+            body: operation.text("response").unwrap_or("+ACK").to_owned(),
+        };
+        let response = self.send(request).await?;
+        self.accept(&response);
+        Ok(())
+    }
+
+    fn consumer(&mut self, name: &str) -> &mut Consumer {
+        self.consumers.entry(name.to_owned()).or_default()
+    }
+}

@@ -1,0 +1,155 @@
+//! The operations that create and change streams, and publish to them.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use lifeboat_wait::pause_for;
+use serde_json::{Value, json};
+
+use super::Session;
+use crate::answer::SEQUENCES;
+use crate::client::Request;
+use crate::operation::{COPY, Fields, Kind, Operation, STREAM};
+
+/// A message that expires after a second is gone by then.
+const TIMER_FIRED: Duration = Duration::from_millis(1600);
+/// A restarted source connects within a second.
+const COPIED_WITHIN: Duration = Duration::from_secs(3);
+const COPY_QUIET: Duration = Duration::from_millis(25);
+const COMMIT: &str = "Nats-Batch-Commit";
+
+impl Session {
+    pub(super) async fn create_stream(&mut self, fields: Fields) -> io::Result<()> {
+        let mut config = self.base_config(STREAM);
+        config.insert(
+            String::from("subjects"),
+            json!(["a", "b", "c", "a.>", "b.>"]),
+        );
+        self.put_stream("CREATE", config, fields).await
+    }
+
+    pub(super) async fn put_stream(
+        &mut self,
+        verb: &str,
+        mut config: Fields,
+        changes: Fields,
+    ) -> io::Result<()> {
+        config.extend(changes);
+        if self
+            .call(&format!("STREAM.{verb}.{STREAM}"), json!(config))
+            .await?
+            .is_some()
+        {
+            self.config = config;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn create_copy(&mut self, kind: Kind, mut upstream: Fields) -> io::Result<()> {
+        upstream.insert(String::from("name"), json!(STREAM));
+        let mut config = json!(self.base_config(COPY));
+        match kind == Kind::CreateMirror {
+            true => config["mirror"] = json!(upstream),
+            false => config["sources"] = json!([upstream]),
+        }
+        self.has_copy |= self
+            .call(&format!("STREAM.CREATE.{COPY}"), config)
+            .await?
+            .is_some();
+        self.wait_for_copy().await
+    }
+
+    fn base_config(&self, name: &str) -> Fields {
+        let storage = if self.conditions.in_memory {
+            "memory"
+        } else {
+            "file"
+        };
+        let fields = [
+            ("name", json!(name)),
+            ("storage", json!(storage)),
+            ("num_replicas", json!(self.conditions.replicas())),
+        ];
+        fields
+            .into_iter()
+            .map(|(field, value)| (field.to_owned(), value))
+            .collect()
+    }
+
+    /// Waits until the copy is connected and at rest. One that is stuck shows in its messages.
+    pub(super) async fn wait_for_copy(&mut self) -> io::Result<()> {
+        let started = Instant::now();
+        let mut former_state = None;
+        while self.has_copy && started.elapsed() < COPIED_WITHIN {
+            let info = self
+                .look_up(&format!("STREAM.INFO.{COPY}"), Value::Null)
+                .await?;
+            let link = info.get("mirror").unwrap_or(&info["sources"][0]);
+            let state = link["active"].as_u64().map(|_| info["state"].clone());
+            if state.is_some() && state == former_state {
+                break;
+            }
+            former_state = state;
+            pause_for(COPY_QUIET).await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn publish(&mut self, operation: &Operation) -> io::Result<()> {
+        let count = operation.number("count").unwrap_or(1);
+        let batch = self.published;
+        for position in 1..=count {
+            self.published += 1;
+            let mut request = message_of(operation, self.published);
+            if operation.kind == Kind::PublishBatch {
+                request.headers.extend([
+                    format!("Nats-Batch-Id: batch{batch}"),
+                    format!("Nats-Batch-Sequence: {position}"),
+                ]);
+                let commit = operation.text(COMMIT).unwrap_or("1");
+                request
+                    .headers
+                    .extend((position == count).then(|| format!("{COMMIT}: {commit}")));
+            }
+
+            let response = self.send(request).await?;
+            let Some(acknowledgement) = self.accept(&response) else {
+                break;
+            };
+            if let Some(sequence) = acknowledgement.get("seq") {
+                self.answer.push(SEQUENCES, sequence.clone());
+            }
+        }
+
+        if operation.kind == Kind::PublishTimed {
+            pause_for(TIMER_FIRED).await;
+        }
+        self.add_republished();
+        Ok(())
+    }
+}
+
+fn message_of(operation: &Operation, number: usize) -> Request {
+    let headers = operation
+        .fields
+        .iter()
+        .filter(|(field, _)| field.starts_with(char::is_uppercase) && *field != COMMIT);
+    let headers = headers.map(|(name, value)| {
+        format!(
+            "{name}: {}",
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned)
+        )
+    });
+    let number = number.to_string();
+    Request {
+        subject: operation.text("subject").unwrap_or("a").to_owned(),
+        headers: headers.collect(),
+        body: match operation.number("size") {
+            Some(0) => String::new(),
+            Some(size) => " ".repeat(size.saturating_sub(number.len())) + &number,
+            None => number,
+        },
+    }
+}

@@ -1,0 +1,83 @@
+//! Asks further servers about a difference: to find the release that brought it, and the side that is wrong.
+
+use lifeboat_harness::ServerBinary;
+use semver::Version;
+
+use crate::Result;
+use crate::answer::{FAILED, Rank};
+use crate::difference::{Difference, Regression};
+use crate::server::{Pace, Server};
+use crate::side::{Conditions, Side};
+
+const RUNS: usize = 3;
+
+impl Difference {
+    /// Bisects the releases after the older side. The last of them is known to differ.
+    pub async fn find_release(&self, mut releases: &[ServerBinary]) -> Result<Option<Version>> {
+        let older = usize::from(self.sides[1].server.version < self.sides[0].server.version);
+        while releases.len() > 1 {
+            let middle = (releases.len() - 1) / 2;
+            let release = self.side_with(&releases[middle]);
+            releases = if self.answers_like(&release, older).await? {
+                &releases[middle + 1..]
+            } else {
+                &releases[..=middle]
+            };
+        }
+        Ok(releases.first().map(|release| release.version.clone()))
+    }
+
+    /// Whether it loses, adds or changes messages, or takes the second side down. Other errors and counters don't.
+    pub fn is_serious(&self) -> bool {
+        self.mismatch.rank == Rank::Messages || self.mismatch.values[1] == FAILED
+    }
+
+    /// Looks for evidence that the second side is wrong. Both sides have the same conditions.
+    ///
+    /// Suppose that 2.12.6 finds a message after a restart, and 2.12.7 does not. That is no intended change if 2.12.7
+    /// finds the message without the restart, or if a `later` release finds it again.
+    pub async fn find_regression(
+        &self,
+        later: Option<&ServerBinary>,
+    ) -> Result<Option<Regression>> {
+        if self.mismatch.values[1] == FAILED {
+            return Ok(Some(Regression::StopsResponding));
+        }
+
+        let plain = Side {
+            conditions: Conditions::default(),
+            ..self.sides[1].clone()
+        };
+        if plain.conditions != self.sides[1].conditions && self.answers_like(&plain, 0).await? {
+            return Ok(Some(Regression::ContradictsItself));
+        }
+
+        let Some(later) = later else {
+            return Ok(None);
+        };
+        let is_reverted = self.answers_like(&self.side_with(later), 0).await?;
+        Ok(is_reverted.then(|| Regression::RevertedIn(later.version.clone())))
+    }
+
+    fn side_with(&self, release: &ServerBinary) -> Side {
+        Side {
+            name: release.version.to_string(),
+            server: release.clone(),
+            conditions: self.sides[0].conditions,
+        }
+    }
+
+    /// Whether a witness gives the answer of the side with this index, in each of several runs.
+    async fn answers_like(&self, witness: &Side, index: usize) -> Result<bool> {
+        let mut server = Server::new(witness.server.clone());
+        for _ in 0..RUNS {
+            let run = server.run(&self.operations, witness.conditions, Pace::Careful);
+            let answers = Box::pin(run).await?;
+            let answer = answers.get(self.mismatch.place);
+            if !answer.is_some_and(|answer| answer.equals_side(&self.mismatch, index)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,175 @@
+//! Words the differences between the answers of two servers.
+
+use std::path::Path;
+
+use lifeboat_archive::model::count;
+use lifeboat_compare::{Comparison, Difference, Rank, Request, Side, Tally};
+use lifeboat_engine::jetstream::quote;
+use serde_json::{Value, json};
+
+use crate::model::quote_path;
+
+pub(crate) fn headline(tally: Tally, differences: usize) -> String {
+    format!(
+        "{}, {}",
+        count(tally.sequences, "sequence"),
+        count(differences as u64, "difference")
+    )
+}
+
+pub(crate) fn text(comparison: &Comparison) -> String {
+    let mut lines = vec![headline(comparison.tally, comparison.differences.len())];
+    for (difference, number) in comparison.differences.iter().zip(1..) {
+        lines.push(format!("\n{number}. {}", title(difference)));
+        lines.extend(
+            operations(difference)
+                .iter()
+                .map(|operation| format!("     {operation}")),
+        );
+        lines.extend(answers(difference).map(|answer| format!("   {answer}")));
+    }
+
+    if comparison.tally.unrepeatable > 0 {
+        lines.push(format!(
+            "\nIn {}, the answers differed, but not again when repeated.",
+            count(comparison.tally.unrepeatable, "sequence")
+        ));
+    }
+    if comparison.tally.failed > 0 {
+        lines.push(format!(
+            "\nIn {}, both sides stopped responding.",
+            count(comparison.tally.failed, "sequence")
+        ));
+    }
+    if !comparison.intended.is_empty() {
+        lines.push(String::from("\nIntended, and so not compared:"));
+        lines.extend(
+            comparison
+                .intended
+                .iter()
+                .map(|reason| format!("  {reason}")),
+        );
+    }
+    lines.join("\n")
+}
+
+pub(crate) fn json(comparison: &Comparison, sides: &[Side; 2], seed: u64) -> Value {
+    let mut document = json!(comparison);
+    document["format"] = json!(Difference::FORMAT);
+    document["sides"] = json!(sides);
+    document["seed"] = json!(seed);
+    document
+}
+
+pub(super) fn title(difference: &Difference) -> String {
+    let (operation, fact) = difference
+        .mismatch
+        .answer
+        .split_once('.')
+        .unwrap_or_default();
+    let subject = match (difference.mismatch.rank, operation) {
+        (Rank::Messages, "read_all") => String::from("Stored messages differ"),
+        (Rank::Messages, "fetch") => String::from("Delivered messages differ"),
+        (Rank::Messages, "get" | "direct_get") => String::from("A read returns other messages"),
+        (Rank::Messages, _) => String::from("A publish gets another sequence"),
+        (Rank::Errors, _) => format!("The outcome of {operation} differs"),
+        (Rank::Counters, _) => format!("{fact} of {operation} differs"),
+    };
+    match &difference.changed_in {
+        Some(release) => format!("{subject}; changed in {release}"),
+        None => subject,
+    }
+}
+
+pub(super) fn operations(difference: &Difference) -> Vec<String> {
+    let runs = difference
+        .operations
+        .chunk_by(PartialEq::eq)
+        .map(|run| match run.len() {
+            1 => run[0].to_string(),
+            times => format!("{} ({times} times)", run[0]),
+        });
+    runs.collect()
+}
+
+pub(super) fn answers(difference: &Difference) -> [String; 2] {
+    let mismatch = &difference.mismatch;
+    [0, 1].map(|side| {
+        let answer = match (mismatch.rank, &mismatch.values[side]) {
+            (Rank::Errors, Value::Null) => String::from("success"),
+            (Rank::Errors, Value::String(status)) => format!("{status} {}", mismatch.remarks[side]),
+            (Rank::Errors, code) => format!("error {code}, {}", mismatch.remarks[side]),
+            (Rank::Messages | Rank::Counters, Value::Null) => String::from("none"),
+            (Rank::Messages | Rank::Counters, value) => value.to_string(),
+        };
+        format!("{}: {}", difference.sides[side].name, answer.trim_end())
+    })
+}
+
+/// The command names the sides, because a file may not choose a binary.
+pub(super) fn replay_command(difference: &Difference, file: &Path) -> String {
+    let [left, right] = difference.sides.each_ref().map(|side| quote(&side.name));
+    format!(
+        "lifeboat servers compare --replay {} {left} {right}",
+        quote_path(file)
+    )
+}
+
+/// Returns Markdown with the requests as commands of the `nats` CLI.
+pub(crate) fn bug_report(difference: &Difference) -> String {
+    let mut commands = Vec::new();
+    for (operation, requests) in difference.operations.iter().zip(&difference.requests) {
+        commands.push(format!(
+            "# {}",
+            operation.to_string().replace(char::is_control, " ")
+        ));
+        commands.extend(requests.iter().map(command));
+        commands.extend(
+            operation
+                .manual_part(requests)
+                .map(|text| format!("# {text}")),
+        );
+    }
+
+    let [left, right] = answers(difference);
+    let setups = difference
+        .sides
+        .each_ref()
+        .map(|side| format!("- `{}` is {}, {}.", side.name, side.server, side.conditions))
+        .join("\n");
+    format!(
+        "# {}\n\n{setups}\n\nSend these requests to an account without streams:\n\n```sh\n{}\n```\n\nThe last step shows the difference (`{}`):\n\n```text\n{left}\n{right}\n```\n",
+        title(difference),
+        commands.join("\n"),
+        difference.mismatch.answer
+    )
+}
+
+fn command(request: &Request) -> String {
+    let mut words = vec![String::from("nats request")];
+    if request.has_many_responses() {
+        words.push(String::from("--replies 0"));
+    }
+    // The CLI would take `{{wildcard(1)}}` for a template of its own.
+    let body = request.body.replace("{{", r"\u007b\u007b");
+    let body = match body.starts_with(' ') {
+        true => format!(
+            "\"$(printf '%{}s' {})\"",
+            body.len(),
+            quote(body.trim_start())
+        ),
+        false => quote(&body).to_string(),
+    };
+    words.extend(
+        request
+            .headers
+            .iter()
+            .map(|header| format!("-H {}", quote(header))),
+    );
+    words.extend([
+        String::from("--"),
+        quote(&request.subject).to_string(),
+        body,
+    ]);
+    words.join(" ")
+}

@@ -1,0 +1,204 @@
+//! `servers compare` finds, shrinks, saves and replays differences between real servers.
+
+use std::fs;
+
+use lifeboat_compare::{Regression, SavedDifference, Side, replay};
+use lifeboat_harness::ServerRequest;
+use semver::Version;
+use serde_json::{Value, json};
+
+use crate::support::{Called, Lifeboat, root};
+
+fn compare(lifeboat: &Lifeboat, arguments: &str) -> Called {
+    lifeboat.call(&Vec::from_iter(
+        ["servers", "compare"]
+            .into_iter()
+            .chain(arguments.split(' ')),
+    ))
+}
+
+fn copy_sample(lifeboat: &Lifeboat) -> String {
+    let text = fs::read_to_string(root().join("tests/compat/samples/difference-1.json")).unwrap();
+    lifeboat.scenario("sample.json", &text);
+    text
+}
+
+/// Replays a saved difference, with 2.15.1 as the later release.
+async fn regression_in(
+    saved: &str,
+    versions: [&str; 2],
+    conditions: &[&str],
+) -> Option<Regression> {
+    let fetch = |version: &str| {
+        let request = ServerRequest {
+            version: Some(version.parse().unwrap()),
+            ..ServerRequest::default()
+        };
+        request.locate().unwrap()
+    };
+    let sides = versions.map(|version| Side::new(version, fetch(version), conditions).unwrap());
+    let saved = SavedDifference::parse(saved).unwrap();
+
+    let comparison = replay(&sides, saved).await.unwrap();
+    let difference = &comparison.differences[0];
+    assert!(difference.is_serious());
+    let later = fetch("2.15.1");
+    difference.find_regression(Some(&later)).await.unwrap()
+}
+
+#[test]
+fn a_version_does_not_differ_from_itself() {
+    let result = compare(
+        &Lifeboat::new(),
+        "2.15.1 2.15.1 --sequences 20 --seed 1 -j 4 --json",
+    )
+    .expect_code(0)
+    .json();
+    assert_eq!(
+        (&result["sequences"], &result["differences"]),
+        (&json!(20), &json!([]))
+    );
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_search_shrinks_several_differences_and_saves_them() {
+    let lifeboat = Lifeboat::new();
+    let result = compare(
+        &lifeboat,
+        "2.14.1 2.14.6 --sequences 300 --time-limit 8m --seed 1 -j 4 --json --out found",
+    )
+    .expect_code(10)
+    .json();
+    let differences = result["differences"].as_array().unwrap();
+    let purge = json!([{ "do": "create_stream" }, { "do": "publish" }, { "do": "purge", "seq": 1 }, { "do": "read_all" }]);
+    assert_eq!(
+        differences
+            .iter()
+            .filter(|difference| difference["operations"] == purge)
+            .count(),
+        1,
+        "{result}"
+    );
+    assert!(
+        differences.len() > 1 && differences[0]["rank"] == "messages",
+        "{result}"
+    );
+
+    let replayed = compare(&lifeboat, "--replay found/1.json --json")
+        .expect_code(10)
+        .json();
+    assert_eq!(replayed["differences"][0], differences[0]);
+}
+
+#[test]
+fn a_saved_difference_is_replayed_bisected_and_reported() {
+    let lifeboat = Lifeboat::new();
+    copy_sample(&lifeboat);
+    let text = compare(
+        &lifeboat,
+        "--replay sample.json 2.14.1 2.14.3 --bisect --out found",
+    )
+    .expect_code(10)
+    .stdout;
+    for line in [
+        "1. Stored messages differ; changed in 2.14.2",
+        "publish (2 times)",
+        "2.14.1: [1,2]",
+        "2.14.3: [2]",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+    let report = fs::read_to_string(lifeboat.home.path().join("found/1.md")).unwrap();
+    assert!(
+        report.contains("nats request -- a 2") && report.contains(r#""max_msgs_per_subject":1}'"#),
+        "{report}"
+    );
+}
+
+#[rstest::rstest]
+#[case("memory", "config.storage")]
+#[case("r3", "config.num_replicas")]
+#[case("restart", "error")]
+#[case("kill", "error")]
+fn a_condition_takes_effect(#[case] condition: &str, #[case] fact: &str) {
+    let lifeboat = Lifeboat::new();
+    let mut create = json!({ "do": "create_stream" });
+    if fact == "error" {
+        create["storage"] = json!("memory");
+    }
+    let answer = Value::from(format!("stream_info.{fact}"));
+    let saved = json!({
+        "sides": ["2.15.1", format!("2.15.1,{condition}")],
+        "operations": [create, { "do": "interrupt" }, { "do": "stream_info" }],
+        "answer": answer,
+    });
+    lifeboat.scenario("saved.json", &saved.to_string());
+    assert_eq!(
+        compare(&lifeboat, "--replay saved.json --json")
+            .expect_code(10)
+            .json()["differences"][0]["answer"],
+        answer
+    );
+}
+
+/// 2.14.2 has begun to apply a new `max_msgs_per_subject` at once. Older servers apply it when they restart.
+#[rstest::rstest]
+#[case::a_fix(["2.14.1", "2.14.6"], None)]
+#[case::a_regression(["2.14.6", "2.14.1"], Some(Regression::RevertedIn(Version::new(2, 15, 1))))]
+#[tokio::test]
+async fn a_later_release_tells_a_fix_from_a_regression(
+    #[case] versions: [&str; 2],
+    #[case] expected: Option<Regression>,
+) {
+    let sample = copy_sample(&Lifeboat::new());
+    assert_eq!(regression_in(&sample, versions, &[]).await, expected);
+}
+
+/// scenarios/defects/wrong-last-msg-id.md describes the defect.
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_stream_that_stops_responding_is_a_regression() {
+    let saved = json!({
+        "sides": ["2.12.8,r3", "2.15.1,r3"],
+        "operations": [
+            { "do": "create_stream" },
+            { "do": "publish", "Nats-Expected-Last-Msg-Id": "y" },
+            { "do": "publish" },
+        ],
+    });
+    assert_eq!(
+        regression_in(&saved.to_string(), ["2.12.8", "2.15.1"], &["r3"]).await,
+        Some(Regression::StopsResponding)
+    );
+}
+
+#[test]
+fn wrong_input_is_explained() {
+    let lifeboat = Lifeboat::new();
+    let sample = copy_sample(&lifeboat);
+    for (from, to, code, text) in [
+        ("2.14.6", "2.14.6,reboot", 2, "unknown condition `reboot`"),
+        ("2.14.6", "2.14.6,memory,kill", 2, "remove `memory`"),
+        ("2.14.6", "./program", 2, "pass both sides"),
+        (
+            "read_all\"}",
+            "read\"}",
+            2,
+            "sample.json: unknown variant `read`",
+        ),
+        (
+            "\"publish\"",
+            "\"publish\",\"size\":1e9",
+            2,
+            "operation 2: `size`",
+        ),
+        ("\"format\": 1", "\"format\": 2", 16, "sample.json"),
+    ] {
+        lifeboat.scenario("sample.json", &sample.replace(from, to));
+        let error = compare(&lifeboat, "--replay sample.json")
+            .expect_code(code)
+            .stderr;
+        assert!(error.contains(text), "{error}");
+    }
+}
