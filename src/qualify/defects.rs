@@ -66,9 +66,15 @@ pub(crate) fn find_defects(account: &Account, old: &Version, new: &Version) -> V
 fn has_values(config: &Config, values: &Config) -> bool {
     let is_set = |value: &Value| value.is_object() || value.is_array() || value.as_i64() > Some(0);
     values.iter().all(|(field, wanted)| {
-        config
-            .get(field)
-            .is_some_and(|value| value == wanted || (*wanted == true && is_set(value)))
+        config.get(field).is_some_and(|value| match wanted {
+            Value::Bool(true) => value == wanted || is_set(value),
+            Value::Array(choices) => choices.contains(value),
+            Value::Null
+            | Value::Bool(false)
+            | Value::Number(_)
+            | Value::String(_)
+            | Value::Object(_) => value == wanted,
+        })
     })
 }
 
@@ -83,7 +89,8 @@ mod tests {
     fn a_defect_needs_its_versions_and_its_streams() {
         let account = account(&json!([
             { "name": "EVENTS", "retention": "interest", "max_msgs_per_subject": -1 },
-            { "name": "KEYS", "max_msgs_per_subject": 1 },
+            { "name": "KEYS", "max_msgs_per_subject": 1, "num_replicas": 1 },
+            { "name": "ORDERS", "num_replicas": 5 },
             { "name": "OF_EVENTS", "sources": [{ "name": "EVENTS" }] },
             { "name": "OF_KEYS", "sources": [{ "name": "KEYS" }] },
         ]));
@@ -91,7 +98,7 @@ mod tests {
             let defects = find_defects(&account, &old.parse().unwrap(), &Version::new(2, 14, 6));
             Vec::from_iter(defects.into_iter().flat_map(|defect| defect.streams))
         };
-        assert_eq!(affected("2.12.8"), ["OF_EVENTS", "KEYS"]);
+        assert_eq!(affected("2.12.8"), ["OF_EVENTS", "KEYS", "ORDERS"]);
         assert_eq!(affected("2.14.5"), [""; 0]);
     }
 
