@@ -1,6 +1,7 @@
 //! Arguments of `qualify`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 
@@ -30,6 +31,9 @@ pub(crate) struct Qualify {
     /// New directory for the drills, their runs and the reports
     #[arg(long, value_name = "DIR", default_value = "qualify")]
     pub out: PathBuf,
+    /// How long to compare the answers of both versions to random requests, after the drills; 0s skips that
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = super::compare::time_limit)]
+    pub compare_for: Duration,
     /// Number of drills to run in parallel [default: what this machine can take]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,

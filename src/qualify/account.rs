@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use lifeboat_archive::model::upstreams;
+use lifeboat_compare::Template;
 use lifeboat_engine::config_files::{ConfigFilesError, read_all};
 use serde_json::{Map, Value, json};
 
@@ -97,15 +98,9 @@ impl Account {
     /// Leaves out what the restarts of a stage clear on every version, because it is in memory.
     pub(crate) fn surviving(&self, stage: Stage) -> Self {
         let is_cleared = |replicas: u64| match stage {
-            Stage::MixedVersions | Stage::WayBack => replicas < 3,
+            Stage::MixedVersions | Stage::NodeAway | Stage::WayBack => replicas < 3,
             Stage::DaysAfter => true,
             Stage::OldBackup | Stage::NewBackup => false,
-        };
-        let replicas_of = |config: &Config| {
-            config
-                .get("num_replicas")
-                .and_then(Value::as_u64)
-                .filter(|replicas| *replicas > 0)
         };
 
         let mut streams = self.streams.clone();
@@ -130,6 +125,26 @@ impl Account {
         }
     }
 
+    pub(crate) fn has_replicas(&self) -> bool {
+        self.streams
+            .values()
+            .any(|stream| replicas_of(&stream.config) > Some(1))
+    }
+
+    /// Returns the streams that clients publish to, for a comparison of answers.
+    pub(crate) fn templates(&self) -> Vec<Template> {
+        let streams = self
+            .streams
+            .values()
+            .filter(|stream| upstreams(&stream.config).next().is_none());
+        streams
+            .map(|stream| Template {
+                stream: stream.config.clone(),
+                consumers: stream.consumers.clone(),
+            })
+            .collect()
+    }
+
     /// Returns a file for the `definitions` of a scenario.
     pub(crate) fn definitions(&self) -> String {
         let entries = self.streams.iter().flat_map(|(name, stream)| {
@@ -141,6 +156,11 @@ impl Account {
         });
         format!("{:#}\n", Value::from_iter(entries))
     }
+}
+
+fn replicas_of(config: &Config) -> Option<u64> {
+    let replicas = config.get("num_replicas")?.as_u64()?;
+    (replicas > 0).then_some(replicas)
 }
 
 fn without_labels(value: &Value) -> Value {

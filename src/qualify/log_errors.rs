@@ -8,6 +8,8 @@ use std::path::Path;
 const MAX_LOG_BYTES: u64 = 64 << 20;
 const MAX_ERRORS: usize = 100;
 const MAX_LETTERS: usize = 300;
+/// Every drill stops servers, and it is chance whether a peer writes to one at that moment.
+const LOST_CONNECTIONS: [&str; 3] = ["broken pipe", "connection reset", "connection refused"];
 
 /// Returns an example of each kind of error, by the words that all its lines share.
 pub(super) fn read_errors(artifacts: &Path) -> BTreeMap<String, String> {
@@ -27,6 +29,7 @@ pub(super) fn read_errors(artifacts: &Path) -> BTreeMap<String, String> {
         let line = String::from_utf8_lossy(&line);
         if let Some((_, text)) = line.split_once(" [ERR] ").or(line.split_once(" [FTL] "))
             && errors.len() < MAX_ERRORS
+            && !LOST_CONNECTIONS.iter().any(|reason| text.contains(reason))
         {
             errors
                 .entry(kind_of(text))
@@ -56,7 +59,7 @@ mod tests {
         let artifacts = tempfile::tempdir().unwrap();
         let node = artifacts.path().join("nodes/n1");
         fs::create_dir_all(&node).unwrap();
-        let log = "[1] 12:00 [ERR] Stream 'APP > A' failed at 5\n[1] 12:01 [ERR] Stream 'APP > B' failed at 7\n[1] 12:02 [INF] Ready\n";
+        let log = "[1] 12:00 [ERR] Stream 'APP > A' failed at 5\n[1] 12:01 [ERR] Stream 'APP > B' failed at 7\n[1] 12:02 [INF] Ready\n[1] 12:03 [ERR] Error flushing: writev: broken pipe\n";
         fs::write(node.join("server.log"), log).unwrap();
         assert_eq!(
             Vec::from_iter(read_errors(artifacts.path()).into_values()),

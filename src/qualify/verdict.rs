@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use lifeboat_compare::{Comparison, Difference};
 use serde::Serialize;
 
 use super::defects::KnownDefect;
@@ -186,12 +187,34 @@ pub(crate) struct Qualification {
     pub(crate) to: String,
     pub(crate) stages: Vec<StageReport>,
     pub(crate) known_defects: Vec<KnownDefect>,
+    /// What clients would notice. Most changes are fixes, so only regressions count for the result.
+    pub(crate) answers: Option<Comparison>,
     /// What was not tried.
     pub(crate) notes: Vec<String>,
+    /// Where the drills, runs and differences are.
+    #[serde(skip)]
+    pub(crate) directory: PathBuf,
 }
 
 impl Qualification {
+    pub(crate) fn differences(&self) -> &[Difference] {
+        self.answers
+            .as_ref()
+            .map_or(&[], |answers| &answers.differences)
+    }
+
+    /// The number of differences in which the new version is shown to be wrong.
+    pub(crate) fn regressions(&self) -> usize {
+        let differences = self.differences().iter();
+        differences
+            .filter(|difference| difference.regression.is_some())
+            .count()
+    }
+
     pub(crate) fn result(&self) -> TestResult {
+        if self.regressions() > 0 {
+            return TestResult::Fail;
+        }
         match self.stages.iter().map(|stage| stage.verdict).max() {
             Some(StageVerdict::Pass | StageVerdict::OldProblem) => TestResult::Pass,
             Some(StageVerdict::NewProblem) => TestResult::Fail,

@@ -1,9 +1,11 @@
 //! Words the qualification of an upgrade, for the terminal and for files.
 
 use lifeboat_archive::model::count;
+use lifeboat_compare::{Comparison, Difference, Regression};
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value, json};
 
+use super::differences;
 use super::markdown::markdown_list;
 use crate::model::TestResult;
 use crate::qualify::{Qualification, StageReport, StageVerdict};
@@ -11,6 +13,11 @@ use crate::qualify::{Qualification, StageReport, StageVerdict};
 const FORMAT: u32 = 1;
 const MAX_LINES: usize = 3;
 const MAX_NAMES: usize = 5;
+/// A difference from the last seconds of the search is not shrunk completely.
+const MAX_OPERATIONS: usize = 10;
+const MAX_DIFFERENCES: usize = 8;
+/// The directory with the answers that differ.
+pub(crate) const DIFFERENCES: &str = "differences";
 
 pub(crate) struct Paragraph {
     pub(crate) title: String,
@@ -26,33 +33,35 @@ pub(crate) fn answer(qualification: &Qualification) -> String {
         ..
     } = qualification;
     let drills = |verdict| {
-        count(
-            stages
-                .iter()
-                .filter(|stage| stage.verdict == verdict)
-                .count() as u64,
-            "drill",
-        )
+        let stages = stages.iter().filter(|stage| stage.verdict == verdict);
+        stages.count() as u64
     };
     match qualification.result() {
         TestResult::Fail => format!(
-            "Do not upgrade from {from} to {to} yet: {} found a new problem.",
-            drills(StageVerdict::NewProblem)
+            "Do not upgrade from {from} to {to} yet: the upgrade brings {}.",
+            count(
+                drills(StageVerdict::NewProblem) + qualification.regressions() as u64,
+                "new problem"
+            )
         ),
         TestResult::Inconclusive => format!(
             "It is unknown whether you may upgrade from {from} to {to}: {} had no clear result.",
-            drills(StageVerdict::Unknown)
+            count(drills(StageVerdict::Unknown), "drill")
         ),
-        TestResult::Pass if known_defects.is_empty() => {
-            format!("The drills found no new problem in the upgrade from {from} to {to}.")
+        TestResult::Pass => {
+            let reservation = if !known_defects.is_empty() {
+                ", but read the known defects below"
+            } else if !qualification.differences().is_empty() {
+                ", but read the answers below that change"
+            } else {
+                ""
+            };
+            format!("No new problem was found in the upgrade from {from} to {to}{reservation}.")
         }
-        TestResult::Pass => format!(
-            "The drills found no new problem in the upgrade from {from} to {to}, but read the known defects below."
-        ),
     }
 }
 
-/// The worst stage comes first.
+/// New problems come first.
 pub(crate) fn paragraphs(qualification: &Qualification) -> Vec<Paragraph> {
     let mut stages = Vec::from_iter(&qualification.stages);
     stages.sort_by_key(|stage| std::cmp::Reverse(stage.verdict));
@@ -79,17 +88,90 @@ pub(crate) fn paragraphs(qualification: &Qualification) -> Vec<Paragraph> {
             lines: qualification.notes.clone(),
         },
     ];
-    stages
-        .into_iter()
-        .map(describe_stage)
+    describe_regressions(qualification)
+        .chain(stages.into_iter().map(describe_stage))
+        .chain(describe_answers(qualification))
         .chain(lists.into_iter().filter(|list| !list.lines.is_empty()))
         .collect()
+}
+
+fn describe_regressions(qualification: &Qualification) -> impl Iterator<Item = Paragraph> {
+    let numbered = qualification.differences().iter().zip(1_usize..);
+    numbered.filter_map(|(difference, number)| {
+        let evidence = describe_evidence(difference.regression.as_ref()?);
+        let [old, new] = differences::answers(difference);
+        let file = qualification
+            .directory
+            .join(format!("{DIFFERENCES}/{number}.json"));
+        let repeat = differences::replay_command(difference, &file);
+        Some(Paragraph {
+            title: format!("NEW PROBLEM: {}.", differences::title(difference)),
+            lines: vec![
+                summarize_operations(difference),
+                old,
+                new,
+                format!("This is no intended change: {evidence}. It affects you if your clients send such requests."),
+                format!("Repeat it: {repeat}"),
+            ],
+        })
+    })
+}
+
+fn describe_evidence(regression: &Regression) -> String {
+    match regression {
+        Regression::StopsResponding => String::from("the new version stops responding"),
+        Regression::ContradictsItself => String::from(
+            "the new version gives the old answer as a single server without a restart",
+        ),
+        Regression::RevertedIn(release) => format!("{release} gives the old answer again"),
+    }
+}
+
+fn summarize_operations(difference: &Difference) -> String {
+    let operations = differences::operations(difference);
+    if operations.len() <= MAX_OPERATIONS {
+        operations.join("; ")
+    } else {
+        format!(
+            "{} operations, which the file lists",
+            difference.operations.len()
+        )
+    }
+}
+
+fn describe_answers(qualification: &Qualification) -> Option<Paragraph> {
+    let Comparison {
+        tally, intended, ..
+    } = qualification.answers.as_ref()?;
+    let found = qualification.differences();
+    let changes = found.iter().zip(1..).skip(qualification.regressions());
+
+    let mut lines = Vec::new();
+    for (difference, number) in changes.clone().take(MAX_DIFFERENCES) {
+        let title = differences::title(difference);
+        let operations = summarize_operations(difference);
+        let [old, new] = differences::answers(difference);
+        lines.push(format!(
+            "{title} ({DIFFERENCES}/{number}.md): {operations}. {old}; {new}"
+        ));
+    }
+    if let more @ 1.. = changes.count() - lines.len() {
+        lines.push(format!("… and {more} more in {DIFFERENCES}/"));
+    }
+    lines.extend(intended.iter().map(|reason| format!("Intended: {reason}")));
+    Some(Paragraph {
+        title: format!(
+            "Answers that your clients can notice: {}",
+            differences::headline(*tally, found.len())
+        ),
+        lines,
+    })
 }
 
 fn describe_stage(stage: &StageReport) -> Paragraph {
     let label = match stage.verdict {
         StageVerdict::Pass => "pass",
-        StageVerdict::OldProblem => "old problem",
+        StageVerdict::OldProblem => "old problem, also without the upgrade",
         StageVerdict::Unknown => "unknown",
         StageVerdict::NewProblem => "NEW PROBLEM",
     };
@@ -172,6 +254,13 @@ pub(crate) fn junit(qualification: &Qualification) -> Result<String, SerializeEr
             .set_message(paragraph.title)
             .set_description(paragraph.lines.join("\n"));
         suite.add_test_case(TestCase::new(stage.name, status));
+    }
+    for regression in describe_regressions(qualification) {
+        let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+        status
+            .set_message(regression.title)
+            .set_description(regression.lines.join("\n"));
+        suite.add_test_case(TestCase::new("answers", status));
     }
     Report::new("lifeboat qualify")
         .add_test_suite(suite)

@@ -26,6 +26,8 @@ fn qualify(lifeboat: &Lifeboat, from: &str, to: &str, code: i32) -> Value {
         "--json",
         "--jobs",
         "4",
+        "--compare-for",
+        "1s",
     ];
     lifeboat.call(&arguments).expect_code(code).json()
 }
@@ -63,6 +65,10 @@ fn a_sound_upgrade_passes_with_all_reports() {
         answer["notes"][0],
         "1 stream with the same settings as a tried one"
     );
+    assert!(
+        answer["answers"]["sequences"].as_u64().unwrap() > 0,
+        "{answer}"
+    );
     for file in ["report.md", "report.html", "junit.xml"] {
         let report = fs::read_to_string(lifeboat.home.path().join("qualify").join(file)).unwrap();
         assert!(report.contains("2.14.6 to 2.15.1"), "{report}");
@@ -99,6 +105,31 @@ fn a_build_that_drops_old_blocks_is_rejected() {
         result.contains("days-after on 2.15.1, 2.15.1+new"),
         "{result}"
     );
+}
+
+/// From 2.11.2 to 2.11.4, a replicated consumer ends a pull with `no_wait` before it delivers (nats-server#6952).
+#[test]
+#[ignore = "slow"]
+fn a_regression_in_the_answers_is_rejected() {
+    let lifeboat = Lifeboat::new();
+    let streams = r#"[{ "name": "A", "subjects": ["a"], "num_replicas": 3 }]"#;
+    lifeboat.scenario("streams.json", streams);
+    let arguments = "qualify --from 2.11.1 --to 2.11.4 --definitions streams.json --jobs 3";
+    let text = lifeboat
+        .call(&Vec::from_iter(arguments.split(' ')))
+        .expect_code(10)
+        .stdout;
+    assert!(
+        text.contains("NEW PROBLEM: Delivered messages differ."),
+        "{text}"
+    );
+
+    let junit = fs::read_to_string(lifeboat.home.path().join("qualify/junit.xml")).unwrap();
+    let (_, repeat) = junit.rsplit_once("Repeat it: lifeboat ").unwrap();
+    let (repeat, _) = repeat.split_once('<').unwrap();
+    let _repeated = lifeboat
+        .call(&Vec::from_iter(repeat.split_whitespace()))
+        .expect_code(10);
 }
 
 #[test]

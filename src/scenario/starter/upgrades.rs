@@ -16,15 +16,17 @@ use crate::spec::{Diagnostic, StreamSpec};
 pub(crate) enum Stage {
     MixedVersions,
     DaysAfter,
+    NodeAway,
     WayBack,
     OldBackup,
     NewBackup,
 }
 
 impl Stage {
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 6] = [
         Self::MixedVersions,
         Self::DaysAfter,
+        Self::NodeAway,
         Self::WayBack,
         Self::OldBackup,
         Self::NewBackup,
@@ -34,6 +36,7 @@ impl Stage {
         match self {
             Self::MixedVersions => "mixed-versions",
             Self::DaysAfter => "days-after",
+            Self::NodeAway => "node-away",
             Self::WayBack => "way-back",
             Self::OldBackup => "old-backup",
             Self::NewBackup => "new-backup",
@@ -48,6 +51,7 @@ impl Stage {
             Self::DaysAfter => {
                 "After the upgrade, streams and consumers are edited, and all servers crash."
             }
+            Self::NodeAway => "After the upgrade, a node is down while the services start again.",
             Self::WayBack => "The upgraded servers go back to the old version.",
             Self::OldBackup => "A backup of the old version is restored on the new one.",
             Self::NewBackup => "A backup of the new version is restored on the old one.",
@@ -55,7 +59,7 @@ impl Stage {
     }
 }
 
-/// Returns the drill of a stage. A single server has no mixed versions.
+/// Returns the drill of a stage. A single server has no mixed versions, and no peers that continue without it.
 pub(crate) fn stage_file(
     stage: Stage,
     system: &System,
@@ -67,7 +71,8 @@ pub(crate) fn stage_file(
         streams: &streams,
     };
     let (nodes, placement) = match stage {
-        Stage::MixedVersions if drills.nodes() == 1 => return Ok(None),
+        Stage::MixedVersions | Stage::NodeAway if drills.nodes() == 1 => return Ok(None),
+        Stage::NodeAway => drills.place_on_victim(|_| true),
         Stage::MixedVersions => drills.place_on_victim(is_repaired),
         Stage::DaysAfter | Stage::WayBack | Stage::OldBackup | Stage::NewBackup => (
             drills.nodes(),
@@ -86,6 +91,7 @@ pub(crate) fn stage_file(
             fleet.mix_versions(new, on_first_node.map(|(stream, _)| *stream))
         }
         Stage::DaysAfter => [fleet.roll(1..=nodes, new), fleet.edit_and_crash()].concat(),
+        Stage::NodeAway => [fleet.roll(1..=nodes, new), fleet.miss_changes()].concat(),
         Stage::WayBack => [
             fleet.roll(1..=nodes, new),
             vec![run()],
@@ -215,6 +221,22 @@ impl Fleet<'_> {
             step("", "start_all = {}"),
         ]);
         steps.extend(self.settle().chain([step("", "start_workload = {}")]));
+        steps
+    }
+
+    /// The first node misses requests, and has to catch up from a snapshot of the meta group.
+    fn miss_changes(&self) -> Vec<String> {
+        let mut steps = vec![
+            step("", "stop = \"n1\""),
+            wait_ready(),
+            step(
+                "Many services create their streams and consumers at each start.",
+                "redeclare = {}",
+            ),
+            step("", "meta_snapshot = {}"),
+            step("", "start = \"n1\""),
+        ];
+        steps.extend(self.settle());
         steps
     }
 

@@ -1,11 +1,13 @@
 //! `qualify`: runs the drills of an upgrade and their controls, and writes the reports.
 
+mod answers;
 mod plan;
 mod sides;
 
 use std::path::Path;
 
 use futures_util::future::{try_join, try_join_all};
+use lifeboat_archive::model::count;
 use lifeboat_harness::Runtime;
 
 use super::init::files::NewDirectory;
@@ -20,6 +22,7 @@ use crate::qualify::{Qualification, Run, StageReport, StageRuns, find_defects};
 use crate::report::qualification as report;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
+use answers::compare_answers;
 use plan::{Plan, PlannedDrill, PlannedStage};
 
 /// How often a drill that does not pass runs on each side.
@@ -27,8 +30,9 @@ const ROUNDS: usize = 3;
 
 pub(crate) async fn run(options: Qualify) -> Outcome {
     let directory = NewDirectory::create(&options.out, "name a new directory with --out")?;
-    let plan = Plan::write(&options).await?;
+    let mut plan = Plan::write(&options).await?;
     directory.keep();
+    announce(&plan);
 
     let runner = Runner {
         runtime: Runtime::Process,
@@ -38,12 +42,28 @@ pub(crate) async fn run(options: Qualify) -> Outcome {
         pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
         progress: DrillProgress::new(ui::can_draw(options.no_progress)),
     };
+    let stages = try_join_all(plan.stages.iter().map(|stage| run_stage(&runner, stage))).await?;
+
+    // The comparison takes all cores, and would cause elections in the drills.
+    let mut answers = None;
+    if !options.compare_for.is_zero() {
+        match compare_answers(&plan, &options).await {
+            Ok(comparison) => answers = Some(comparison),
+            Err(error) => plan
+                .notes
+                .push(format!("the comparison of answers: {error}")),
+        }
+    }
+
+    let (old, new) = (&plan.sides.old.version, &plan.sides.new.version);
     let qualification = Qualification {
-        from: plan.old.to_string(),
-        to: plan.new.to_string(),
-        stages: try_join_all(plan.stages.iter().map(|stage| run_stage(&runner, stage))).await?,
-        known_defects: find_defects(&plan.account, &plan.old, &plan.new),
+        from: old.to_string(),
+        to: new.to_string(),
+        stages,
+        known_defects: find_defects(&plan.account, old, new),
+        answers,
         notes: plan.notes,
+        directory: options.out.clone(),
     };
 
     ui::print(&match options.json {
@@ -56,6 +76,18 @@ pub(crate) async fn run(options: Qualify) -> Outcome {
         TestResult::Fail => Exit::Failed,
         TestResult::Inconclusive => Exit::Inconclusive,
     })
+}
+
+fn announce(plan: &Plan) {
+    let (old, new) = (&plan.sides.old.version, &plan.sides.new.version);
+    ui::status(&format!(
+        "trying the upgrade from {old} to {new} with {}, in {}",
+        count(plan.account.names().len() as u64, "stream"),
+        count(plan.stages.len() as u64, "drill")
+    ));
+    if new <= old {
+        ui::status(&format!("warning: {new} is not newer than {old}"));
+    }
 }
 
 /// The control runs only if there is something to compare.

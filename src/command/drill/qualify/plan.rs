@@ -1,10 +1,10 @@
 //! Finds the servers and the streams of a qualification, and writes its drills.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use lifeboat_archive::model::{NameFilter, count};
 use lifeboat_harness::ServerBinary;
-use semver::Version;
 
 use super::super::init::files::{STREAMS, relative};
 use super::super::init::{check_server_config, save_definitions};
@@ -19,8 +19,7 @@ use crate::qualify::Account;
 use crate::scenario::{Source, Stage, StarterAccess, StoreLimits, System, stage_file};
 
 pub(super) struct Plan {
-    pub(super) old: Version,
-    pub(super) new: Version,
+    pub(super) sides: Sides,
     pub(super) account: Account,
     pub(super) stages: Vec<PlannedStage>,
     /// What is not tried.
@@ -62,14 +61,11 @@ impl Plan {
             ));
         }
         let mut stages = Vec::new();
+        let mut cleared = BTreeMap::<String, Vec<&str>>::new();
         for stage in Stage::ALL {
             let tried = distinct.surviving(stage);
-            let cleared = Vec::from_iter(&distinct.names() - &tried.names()).join(", ");
-            if !cleared.is_empty() {
-                notes.push(format!(
-                    "{cleared} in the drill {}, whose restarts clear memory storage",
-                    stage.name()
-                ));
+            for stream in &distinct.names() - &tried.names() {
+                cleared.entry(stream).or_default().push(stage.name());
             }
             match writer.write_stage(stage, &tried).await? {
                 Some(planned) => stages.push(planned),
@@ -80,19 +76,19 @@ impl Plan {
             }
         }
 
-        let streams = stages
-            .last()
-            .into_iter()
-            .flat_map(|planned| &planned.upgraded.source.scenario.setup.streams);
-        notes.extend(streams.filter(|stream| stream.has_gaps()).map(|stream| {
-            format!(
-                "some checks of {}; `lifeboat drill check` says which",
-                stream.name
-            )
+        notes.extend(cleared.iter().map(|(stream, drills)| {
+            let drills = drills.join(", ");
+            format!("{stream} in {drills}, whose restarts clear memory storage")
         }));
+        let setups = stages
+            .iter()
+            .map(|planned| &planned.upgraded.source.scenario.setup);
+        notes.extend(BTreeSet::from_iter(
+            setups.flat_map(|setup| setup.out_of_scope()),
+        ));
+
         Ok(Self {
-            old: writer.sides.old.version,
-            new: writer.sides.new.version,
+            sides: writer.sides,
             account,
             stages,
             notes,

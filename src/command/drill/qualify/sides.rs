@@ -49,17 +49,24 @@ impl Sides {
             })
             .collect()
     }
+
+    /// `conditions` are words such as `restart`.
+    pub(super) fn for_comparison(
+        &self,
+        conditions: &[&str],
+    ) -> Result<[lifeboat_compare::Side; 2], Failure> {
+        let convert = |side: &Side| {
+            lifeboat_compare::Side::new(&side.name(), side.binary.clone(), conditions)
+                .map_err(|reason| Failure::new(Exit::Unexpected, reason))
+        };
+        Ok([convert(&self.old)?, convert(&self.new)?])
+    }
 }
 
 impl Side {
     async fn find(name: &str, label: &str, options: &Qualify) -> Result<Self, Failure> {
-        let mut request = ServerArgs {
-            server_binary: None,
-            server_version: None,
-            offline: options.offline,
-        };
-        let is_file = Path::new(name).is_file();
-        if name.contains(':') && !is_file {
+        let mut request = ServerArgs::named(name, options.offline)?;
+        if name.contains(':') && !Path::new(name).is_file() {
             if !cfg!(target_os = "linux") {
                 return Err(Failure::new(
                     Exit::Usage,
@@ -69,10 +76,7 @@ impl Side {
             let copy = std::path::absolute(options.out.join(format!("nats-server-{label}")))?;
             copy_server_of_image(name, &copy).await?;
             request.server_binary = Some(copy);
-        } else if name.contains('/') || is_file {
-            request.server_binary = Some(std::path::absolute(name)?);
-        } else {
-            request.server_version = Some(name.to_owned());
+            request.server_version = None;
         }
 
         let binary = find_binary(&request).await?;
@@ -81,6 +85,14 @@ impl Side {
             version: binary.version.clone(),
             binary,
         })
+    }
+
+    fn name(&self) -> String {
+        if self.is_build() {
+            self.binary.path.display().to_string()
+        } else {
+            self.version.to_string()
+        }
     }
 
     fn is_build(&self) -> bool {
