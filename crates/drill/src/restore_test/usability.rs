@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value, json};
 
-use super::check::{Check, CheckName};
+use super::check::{Check, CheckName, CheckResult};
+use crate::model::TestResult;
 use crate::probe::{NAME, OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use lifeboat_engine::jetstream::{Connection, Delivery, RequestError};
 
@@ -28,9 +29,19 @@ pub(super) async fn check_usability(
     stream: &str,
     config: &Map<String, Value>,
 ) -> Check {
-    try_use(connection, stream, config)
-        .await
-        .unwrap_or_else(|failure| failure)
+    let attempt = async || {
+        try_use(connection, stream, config)
+            .await
+            .unwrap_or_else(|failure| failure)
+    };
+    let check = attempt().await;
+
+    // With a short `max_age`, the probe can expire while the new consumer elects its leader.
+    let expires = config.get("max_age").and_then(Value::as_u64) > Some(0);
+    if check.result == CheckResult::Ran(TestResult::Inconclusive) && expires {
+        return attempt().await;
+    }
+    check
 }
 
 /// Returns the passed check, or as an error the one that ended the attempt.
