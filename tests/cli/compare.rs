@@ -155,6 +155,25 @@ async fn a_later_release_tells_a_fix_from_a_regression(
     assert_eq!(regression_in(&sample, versions, &[]).await, expected);
 }
 
+/// From 2.11.2 to 2.11.4, a replicated consumer ends a pull with `no_wait` before it delivers (nats-server#6952).
+#[tokio::test]
+#[ignore = "slow"]
+async fn an_answer_that_depends_on_the_replicas_is_a_regression() {
+    let saved = json!({
+        "sides": ["2.11.1,r3", "2.11.4,r3"],
+        "operations": [
+            { "do": "create_stream" },
+            { "do": "create_consumer" },
+            { "do": "publish" },
+            { "do": "fetch" },
+        ],
+    });
+    assert_eq!(
+        regression_in(&saved.to_string(), ["2.11.1", "2.11.4"], &["r3"]).await,
+        Some(Regression::ContradictsItself)
+    );
+}
+
 /// scenarios/defects/wrong-last-msg-id.md describes the defect.
 #[tokio::test]
 #[ignore = "slow"]

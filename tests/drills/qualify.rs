@@ -27,7 +27,7 @@ fn qualify(lifeboat: &Lifeboat, from: &str, to: &str, code: i32) -> Value {
         "--jobs",
         "4",
         "--compare-for",
-        "1s",
+        "3s",
     ];
     lifeboat.call(&arguments).expect_code(code).json()
 }
@@ -107,28 +107,29 @@ fn a_build_that_drops_old_blocks_is_rejected() {
     );
 }
 
-/// From 2.11.2 to 2.11.4, a replicated consumer ends a pull with `no_wait` before it delivers (nats-server#6952).
+/// Only the comparison of answers has a stream called S, so the drills pass.
 #[test]
 #[ignore = "slow"]
-fn a_regression_in_the_answers_is_rejected() {
+fn a_build_that_contradicts_itself_after_a_restart_is_rejected() {
     let lifeboat = Lifeboat::new();
-    let streams = r#"[{ "name": "A", "subjects": ["a"], "num_replicas": 3 }]"#;
-    lifeboat.scenario("streams.json", streams);
-    let arguments = "qualify --from 2.11.1 --to 2.11.4 --definitions streams.json --jobs 3";
-    let text = lifeboat
-        .call(&Vec::from_iter(arguments.split(' ')))
-        .expect_code(10)
-        .stdout;
+    let build = write_build(&lifeboat, r#"rm -f "$store"/jetstream/*/streams/S/msgs/*"#);
+    let answer = qualify(&lifeboat, "2.15.1", &build, 10);
+    let stages = answer["stages"].as_array().unwrap();
     assert!(
-        text.contains("NEW PROBLEM: Delivered messages differ."),
-        "{text}"
+        stages.iter().all(|stage| stage["verdict"] == "pass"),
+        "{answer}"
+    );
+    assert_eq!(
+        answer["answers"]["differences"][0]["regression"], "contradicts-itself",
+        "{answer}"
     );
 
     let junit = fs::read_to_string(lifeboat.home.path().join("qualify/junit.xml")).unwrap();
     let (_, repeat) = junit.rsplit_once("Repeat it: lifeboat ").unwrap();
     let (repeat, _) = repeat.split_once('<').unwrap();
+    let arguments = shlex::split(&repeat.replace("&apos;", "'")).unwrap();
     let _repeated = lifeboat
-        .call(&Vec::from_iter(repeat.split_whitespace()))
+        .call(&Vec::from_iter(arguments.iter().map(String::as_str)))
         .expect_code(10);
 }
 
