@@ -69,6 +69,7 @@ impl Cluster {
 
     /// Adds an empty node to a region, and waits until it has joined the meta group.
     pub(crate) async fn add_node_to(&self, region: &str, name: &str) -> Result<Node<'_>> {
+        self.topology.check_name(name)?;
         if self.topology.is_standalone() {
             return Err(Error::BadCluster(String::from(
                 "it was started as a standalone server, which other nodes cannot join",
