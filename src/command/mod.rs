@@ -81,13 +81,7 @@ async fn run_command(cli: Cli) -> Exit {
             Box::pin(unless_interrupted(drill::qualify::run(*options))).await
         }
         Command::Lab(lab) => Box::pin(run_lab(*lab)).await,
-        Command::Servers(Servers::List { json }) => servers::list(json),
-        Command::Servers(Servers::Compare(options)) => {
-            Box::pin(unless_interrupted(drill::compare::run(*options))).await
-        }
-        Command::Servers(Servers::Fetch { versions }) => {
-            unless_interrupted(servers::fetch(&versions)).await
-        }
+        Command::Servers(command) => Box::pin(run_servers(command)).await,
         Command::Backup(Backup::Stream(options)) if options.to.repo.is_some() => {
             backup::stream::to_repo(*options).await
         }
@@ -135,6 +129,14 @@ async fn run_command(cli: Cli) -> Exit {
             ui::report_error_with(&*failure.error, failure.exit, hint);
             failure.exit
         }
+    }
+}
+
+async fn run_servers(command: Servers) -> Outcome {
+    match command {
+        Servers::List { json } => servers::list(json),
+        Servers::Fetch { versions } => unless_interrupted(servers::fetch(&versions)).await,
+        Servers::Compare(options) => unless_interrupted(drill::compare::run(*options)).await,
     }
 }
 
