@@ -143,6 +143,22 @@ impl Consumer {
         state.redelivered.clear();
     }
 
+    /// Moves the ack floor before the oldest pending message.
+    ///
+    /// Suppose that messages 1 to 3 are pending, a purge removes 2, and a client acknowledges 3. Servers then store an ack
+    /// floor of 3. They would skip message 1 after loading that state.
+    #[doc(hidden)]
+    pub fn lower_ack_floor(&mut self) {
+        let floor = &mut self.state.ack_floor;
+        let mut pending = self.state.pending.range(1..);
+        if let Some((&sequence, delivery)) = pending.next()
+            && sequence <= floor.stream
+        {
+            floor.stream = sequence - 1;
+            floor.consumer = floor.consumer.min(delivery.sequence.saturating_sub(1));
+        }
+    }
+
     /// Resets the consumer to the end of its stream.
     pub fn reset_to_end(&mut self, last_sequence: u64) {
         let state = &mut self.state;

@@ -116,6 +116,7 @@ pub(super) fn resolve_consumers(
     }
     let mut defects = Vec::new();
     for consumer in &mut consumers {
+        consumer.lower_ack_floor();
         defects.extend(consumer.check());
         let position = consumer.last_sequence();
         if position <= last {

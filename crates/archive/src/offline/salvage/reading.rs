@@ -145,7 +145,10 @@ impl Reading {
             }
             Item::BlockEnd(hash) => self.last_hash = hash,
             Item::Index(index) => self.index = Some(index),
-            Item::Consumer(consumer) => survey.consumers.push(consumer),
+            Item::Consumer(mut consumer) => {
+                consumer.lower_ack_floor();
+                survey.consumers.push(consumer);
+            }
             Item::Lost(LostPart::Records) => self.gap = Gap::Damage,
             Item::Lost(LostPart::Config) => survey.meta = None,
             Item::Lost(LostPart::ConsumerConfig(name)) => drop(survey.lost_configs.insert(name)),

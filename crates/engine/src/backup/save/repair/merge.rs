@@ -233,6 +233,7 @@ impl<'a> Repair<'a> {
         };
         for consumer in &mut scan.consumers {
             forget_removed(consumer, &self.kept);
+            consumer.lower_ack_floor();
         }
         let (described, path) = (
             (&received.config, &received.state),
