@@ -178,17 +178,18 @@ impl RestorePlan {
                 "the account requires a size limit for every stream; use --set max_bytes=SIZE",
             ));
         }
-        let stream_limit = self.config.get("max_consumers").and_then(Value::as_i64);
-        let limits = [stream_limit.unwrap_or(-1), usage.limits.max_consumers];
-        let limit = limits
-            .into_iter()
-            .filter_map(|limit| u64::try_from(limit).ok());
         let count = self.consumers.len() as u64;
-        if let Some(limit) = limit.filter(|limit| *limit > 0).min()
-            && count > limit
-        {
+        let is_exceeded = |limit: &u64| (1..count).contains(limit);
+        let account_limit = u64::try_from(usage.limits.max_consumers).ok();
+        if let Some(limit) = account_limit.filter(is_exceeded) {
             exceeded.push(format!(
                 "it has {count} consumers, but only {limit} are allowed"
+            ));
+        }
+        let stream_limit = self.config.get("max_consumers").and_then(Value::as_u64);
+        if let Some(limit) = stream_limit.filter(is_exceeded) {
+            exceeded.push(format!(
+                "it has {count} consumers, but its max_consumers is {limit}; use --set max_consumers={count}"
             ));
         }
         exceeded

@@ -213,8 +213,10 @@ impl RestorePlan {
         retention.policy != RetentionPolicy::Limits || Expiry::from_config(&self.config).is_set()
     }
 
+    /// A server applies this limit when it loads the stream, even with `discard_new_per_subject`.
     pub(crate) fn limit_per_subject(&self) -> Option<u64> {
-        Retention::from_config(&self.config).per_subject
+        let limit = self.config.get("max_msgs_per_subject")?.as_u64();
+        limit.filter(|limit| *limit > 0)
     }
 
     /// Whether new messages may evict old ones.
