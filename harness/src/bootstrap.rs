@@ -115,6 +115,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         operator: operator.map(Arc::new),
         route_password: new_password(),
         sync_interval: builder.sync_interval,
+        server_variables: builder.server_variables,
         domain: builder.domain,
         accepts_leaf_nodes: builder.accepts_leaf_nodes,
         hub: hub_urls,

@@ -8,7 +8,7 @@ use semver::Version;
 
 use crate::binary::{ServerBinary, ServerRequest};
 use crate::capability::Capability;
-use crate::config::Hub;
+use crate::config::{Hub, Variables};
 use crate::credentials::Credentials;
 use crate::error::{Error, Result};
 use crate::extra_user::ExtraUser;
@@ -58,6 +58,7 @@ pub struct ClusterBuilder {
     pub(crate) capabilities: BTreeSet<Capability>,
     pub(crate) temp_dir: Option<PathBuf>,
     pub(crate) start_timeout: Duration,
+    pub(crate) server_variables: Variables,
 }
 
 impl Default for ClusterBuilder {
@@ -93,6 +94,7 @@ impl Default for ClusterBuilder {
             capabilities: BTreeSet::new(),
             temp_dir: None,
             start_timeout: Duration::from_secs(60),
+            server_variables: &[],
         }
     }
 }
@@ -308,6 +310,14 @@ impl ClusterBuilder {
     #[must_use]
     pub fn start_timeout(mut self, timeout: Duration) -> Self {
         self.start_timeout = timeout;
+        self
+    }
+
+    /// Sets the environment of servers that run as local processes, such as `GOMAXPROCS`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn server_variables(mut self, variables: Variables) -> Self {
+        self.server_variables = variables;
         self
     }
 

@@ -65,7 +65,11 @@ pub(crate) struct ClusterSettings {
     pub(crate) storage_limits: Option<(u64, u64)>,
     /// The settings from the configuration file of the user.
     pub(crate) file: FileSettings,
+    pub(crate) server_variables: Variables,
 }
+
+/// The names and values of environment variables.
+pub(crate) type Variables = &'static [(&'static str, &'static str)];
 
 /// The settings of one node, independent of the runtime.
 #[derive(Debug, Clone)]

@@ -50,6 +50,7 @@ impl Cluster {
             operator: None,
             route_password: String::new(),
             sync_interval: None,
+            server_variables: &[],
             domain: None,
             accepts_leaf_nodes: false,
             hub: Vec::new(),

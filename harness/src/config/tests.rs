@@ -23,6 +23,7 @@ fn render_writes_all_settings_and_escapes_quotes() {
         operator: None,
         route_password: String::from("r"),
         sync_interval: Some(String::from("always")),
+        server_variables: &[],
         domain: Some(String::from("d")),
         accepts_leaf_nodes: true,
         hub: vec![String::from("nats-leaf://a:b@127.0.0.1:6")],

@@ -80,13 +80,15 @@ impl ProcessHost {
         let binary = node.binary.as_ref().unwrap_or(&self.binary).clone();
         let failed = io_error(format!("starting {}", binary.display()));
         let children = Arc::clone(&self.children);
+        let variables = cluster.server_variables;
         let spawned = self.thread.spawn(async move {
             // The guard of a cancelled start can't kill a server that starts later.
             let mut children = children.lock().unwrap_or_else(PoisonError::into_inner);
             if is_cancelled.load(Ordering::Relaxed) {
                 return Err(io::ErrorKind::Interrupted.into());
             }
-            let child = server_command(&binary, &config, &directory, log)?.spawn()?;
+            let mut command = server_command(&binary, &config, &directory, log)?;
+            let child = command.envs(variables.iter().copied()).spawn()?;
             let pid = child.id();
             children.insert(key, child);
             Ok::<_, io::Error>(pid)
