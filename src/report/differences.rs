@@ -27,6 +27,11 @@ pub(crate) fn text(comparison: &Comparison) -> String {
                 .map(|operation| format!("     {operation}")),
         );
         lines.extend(answers(difference).map(|answer| format!("   {answer}")));
+        if difference.is_cut_short {
+            lines.push(String::from(
+                "   A longer --time-limit can shrink this sequence further.",
+            ));
+        }
     }
 
     if comparison.tally.unrepeatable > 0 {
@@ -40,6 +45,9 @@ pub(crate) fn text(comparison: &Comparison) -> String {
             "\nIn {}, both sides stopped responding.",
             count(comparison.tally.failed, "sequence")
         ));
+    }
+    if let Some(error) = &comparison.stopped_by {
+        lines.push(format!("\nThe search ended early: {error}"));
     }
     if !comparison.intended.is_empty() {
         lines.push(String::from("\nIntended, and so not compared:"));

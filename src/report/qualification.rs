@@ -141,7 +141,10 @@ fn summarize_operations(difference: &Difference) -> String {
 
 fn describe_answers(qualification: &Qualification) -> Option<Paragraph> {
     let Comparison {
-        tally, intended, ..
+        tally,
+        intended,
+        stopped_by,
+        ..
     } = qualification.answers.as_ref()?;
     let found = qualification.differences();
     let changes = found.iter().zip(1..).skip(qualification.regressions());
@@ -159,6 +162,11 @@ fn describe_answers(qualification: &Qualification) -> Option<Paragraph> {
         lines.push(format!("… and {more} more in {DIFFERENCES}/"));
     }
     lines.extend(intended.iter().map(|reason| format!("Intended: {reason}")));
+    lines.extend(
+        stopped_by
+            .iter()
+            .map(|error| format!("The search ended early: {error}")),
+    );
     Some(Paragraph {
         title: format!(
             "Answers that your clients can notice: {}",

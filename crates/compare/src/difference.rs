@@ -18,6 +18,8 @@ pub struct Difference {
     pub mismatch: Mismatch,
     pub sides: [Side; 2],
     pub operations: Vec<Operation>,
+    /// Whether the time limit has ended the shrinking.
+    pub is_cut_short: bool,
     /// The first release that answers otherwise than the older side.
     pub changed_in: Option<Version>,
     /// Set if the second side is shown to be wrong.

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use semver::Version;
 use serde_json::{Value, json};
 
-use crate::operation::{CONSUMERS, COPY, Fields, Kind, Operation};
+use crate::operation::{CONSUMERS, COPY, Fields, Kind, Operation, is_header};
 use crate::vocabulary::{FieldRow, VOCABULARY};
 
 /// How much less often a rare feature is on.
@@ -174,6 +174,13 @@ impl Drawing<'_> {
                 self.set(row, &mut operation.fields);
             }
         }
+
+        // Servers search the text of the headers, so their order can matter.
+        let fields = operation.fields.into_iter();
+        let (mut headers, others): (Vec<_>, Vec<_>) =
+            fields.partition(|(field, _)| is_header(field));
+        self.rng.shuffle(&mut headers);
+        operation.fields = others.into_iter().chain(headers).collect();
         operation
     }
 

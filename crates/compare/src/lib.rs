@@ -14,6 +14,7 @@ mod answer;
 mod client;
 mod difference;
 mod draw;
+mod intended;
 mod operation;
 mod pair;
 mod pattern;

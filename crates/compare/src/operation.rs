@@ -145,6 +145,10 @@ impl Operation {
     }
 }
 
+pub(crate) fn is_header(field: &str) -> bool {
+    field.starts_with(char::is_uppercase)
+}
+
 /// Returns the sequence of a value such as `@3`, which stands for the time of that message.
 pub(crate) fn time_reference(value: &Value) -> Option<u64> {
     value.as_str()?.strip_prefix('@')?.parse().ok()

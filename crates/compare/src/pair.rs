@@ -1,11 +1,18 @@
 //! Runs a sequence on both sides, and decides whether they really disagree.
 
+use std::time::{Duration, Instant};
+
 use crate::Result;
 use crate::answer::{Answer, Mismatch, mismatches};
 use crate::difference::Difference;
+use crate::intended::Intended;
 use crate::operation::Operation;
 use crate::server::{Pace, Server};
 use crate::side::{Conditions, Interruption, Side};
+
+const CONFIRMATIONS: usize = 5;
+/// A sequence that waits for timeouts is repeated less often, so that the search ends near its time limit.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(20);
 
 pub(crate) struct Pair {
     servers: [Server; 2],
@@ -28,11 +35,17 @@ impl Pair {
                         ..side.conditions
                     }
         };
+        let settles = Intended::between(sides).settles;
+        let mut settled_sides = sides.clone();
+        for side in &mut settled_sides {
+            side.conditions.settles = settles;
+        }
+
         Self {
             servers: sides
                 .each_ref()
                 .map(|side| Server::new(side.server.clone())),
-            sides: sides.clone(),
+            sides: settled_sides,
             restorer: (0..2).find(only_restores),
             answers: Default::default(),
         }
@@ -134,12 +147,18 @@ impl Pair {
         operations: Vec<Operation>,
         mismatch: Mismatch,
     ) -> Result<Option<Difference>> {
-        const RUNS: usize = 5;
-        if !self.repeats(&operations, &mismatch, RUNS).await?
-            || !self.lasts(&operations, &mismatch).await?
-        {
+        let started = Instant::now();
+        for _ in 0..CONFIRMATIONS {
+            if started.elapsed() < CONFIRMED_WITHIN
+                && !self.repeats(&operations, &mismatch, 1).await?
+            {
+                return Ok(None);
+            }
+        }
+        if !self.lasts(&operations, &mismatch).await? {
             return Ok(None);
         }
+
         // One side can have sent more, such as a read for each of its messages.
         let answers = self.answers[0].iter().zip(&self.answers[1]);
         let requests = answers.map(|(left, right)| {
@@ -150,6 +169,7 @@ impl Pair {
             operations,
             mismatch,
             sides: self.sides.clone(),
+            is_cut_short: false,
             changed_in: None,
             regression: None,
         }))

@@ -6,14 +6,11 @@
 use std::collections::BTreeSet;
 
 use fastrand::Rng;
-use semver::{Version, VersionReq};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::answer::{Mismatch, Rank};
-use crate::difference::Difference;
 use crate::operation::{Kind, Operation};
-use crate::side::Side;
 use crate::vocabulary::VOCABULARY;
 
 /// Nearly every sequence has these, so they tell no differences apart.
@@ -35,17 +32,6 @@ pub(crate) struct Pattern {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(from = "String")]
 struct Names(Vec<glob::Pattern>);
-
-/// An entry of `intended.toml`, which explains the fields.
-#[derive(Debug, Deserialize)]
-pub(crate) struct Intended {
-    conditions: Option<String>,
-    servers: Option<VersionReq>,
-    changed_in: Option<Version>,
-    #[serde(flatten)]
-    pub(crate) pattern: Pattern,
-    pub(crate) reason: String,
-}
 
 pub(crate) type Ingredients = BTreeSet<String>;
 
@@ -69,50 +55,17 @@ impl Names {
     }
 }
 
-impl Intended {
-    pub(crate) fn between(sides: &[Side; 2]) -> Vec<Self> {
-        #[derive(Deserialize)]
-        struct File {
-            intended: Vec<Intended>,
-        }
-        let file: File = toml::from_str(include_str!("intended.toml"))
-            .expect("each comparison in the tests reads it");
-        file.intended
-            .into_iter()
-            .filter(|intended| intended.applies_to(sides))
-            .collect()
-    }
-
-    fn applies_to(&self, sides: &[Side; 2]) -> bool {
-        let fits = |side: &Side| {
-            self.conditions
-                .as_ref()
-                .is_none_or(|words| words.split(' ').any(|word| side.conditions.has(word)))
-                && self
-                    .servers
-                    .as_ref()
-                    .is_none_or(|servers| servers.matches(&side.release()))
-        };
-        let is_between =
-            |version: &Version| (sides[0].release() < *version) != (sides[1].release() < *version);
-        match &self.changed_in {
-            Some(version) => is_between(version),
-            None => fits(&sides[0]) != fits(&sides[1]),
-        }
-    }
-}
-
 impl Pattern {
-    pub(crate) fn of(difference: &Difference) -> Self {
+    /// Returns the pattern of a shrunk sequence.
+    pub(crate) fn of(sequence: &[Operation], mismatch: &Mismatch) -> Self {
         let common = Names::from(COMMON.to_owned());
-        let all = ingredients(&difference.operations);
+        let all = ingredients(sequence);
         let needs = Vec::from_iter(
             all.iter()
                 .filter(|name| !common.has(name))
                 .map(|name| Names::only(name)),
         );
 
-        let mismatch = &difference.mismatch;
         let is_harmless = mismatch.rank == Rank::Counters || needs.is_empty();
         Self {
             ignores: is_harmless.then(|| Names::only(&mismatch.answer)),
@@ -120,15 +73,11 @@ impl Pattern {
         }
     }
 
-    /// Returns what a search avoids after a difference. A counter that is calculated in a new way differs in many
-    /// combinations, and shrinking them all would leave no time for messages.
-    pub(crate) fn after(difference: &Difference, earlier: &[Difference]) -> Self {
-        let mismatch = &difference.mismatch;
-        let examples = earlier
-            .iter()
-            .filter(|other| other.mismatch.answer == mismatch.answer);
-        let mut pattern = Self::of(difference);
-        if mismatch.rank == Rank::Counters && examples.count() + 1 >= EXAMPLES_OF_A_COUNTER {
+    /// Returns what a search avoids once it has this many differences in the answer. A counter that is calculated in a
+    /// new way differs in many combinations, and shrinking them all would leave no time for messages.
+    pub(crate) fn after(examples: usize, sequence: &[Operation], mismatch: &Mismatch) -> Self {
+        let mut pattern = Self::of(sequence, mismatch);
+        if mismatch.rank == Rank::Counters && examples >= EXAMPLES_OF_A_COUNTER {
             pattern.needs.clear();
         }
         pattern
@@ -191,6 +140,40 @@ fn name_of(kind: Kind, field: &str, value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn mismatch(rank: Rank, answer: &str) -> Mismatch {
+        Mismatch {
+            rank,
+            answer: answer.to_owned(),
+            values: Default::default(),
+            remarks: Default::default(),
+            place: 0,
+        }
+    }
+
+    fn sequence(kind: Kind) -> [Operation; 3] {
+        [Kind::CreateStream, Kind::Publish, kind].map(Operation::new)
+    }
+
+    #[test]
+    fn a_difference_explains_only_sequences_with_its_rare_ingredients() {
+        let stored = mismatch(Rank::Messages, "read_all.sequences");
+        let pattern = Pattern::after(10, &sequence(Kind::Purge), &stored);
+
+        assert!(pattern.explains(&ingredients(&[Operation::new(Kind::Purge)]), &stored));
+        assert!(!pattern.explains(&ingredients(&sequence(Kind::DeleteMessage)), &stored));
+    }
+
+    #[test]
+    fn a_counter_is_ignored_everywhere_after_three_differences_but_hides_no_messages() {
+        let bytes = mismatch(Rank::Counters, "stream_info.state.bytes");
+        let after = |examples| Pattern::after(examples, &sequence(Kind::Purge), &bytes);
+        let other = ingredients(&sequence(Kind::DeleteMessage));
+
+        assert!(!after(2).explains(&other, &bytes));
+        assert!(after(3).explains(&other, &bytes));
+        assert!(!after(3).explains(&other, &mismatch(Rank::Messages, "read_all.sequences")));
+    }
 
     #[test]
     fn a_sequence_loses_either_need_of_a_pattern_but_not_both() {

@@ -30,9 +30,16 @@ impl Reduction<'_> {
             self.simplify_fields().await?;
             self.prefer_stored_messages().await?;
             if self.sequence == before {
-                return self.pair.confirm(self.sequence, self.mismatch).await;
+                break;
             }
         }
+
+        let is_cut_short = Instant::now() > self.deadline;
+        let difference = self.pair.confirm(self.sequence, self.mismatch).await?;
+        Ok(difference.map(|difference| Difference {
+            is_cut_short,
+            ..difference
+        }))
     }
 
     /// Different messages in the stream show in every kind of read. As one kind, they are one difference.

@@ -12,9 +12,10 @@ use crate::Result;
 use crate::answer::Mismatch;
 use crate::difference::{Difference, SavedDifference};
 use crate::draw::{Generator, Template};
+use crate::intended::Intended;
 use crate::operation::Operation;
 use crate::pair::Pair;
-use crate::pattern::{Intended, Pattern, avoid, ingredients};
+use crate::pattern::{Pattern, avoid, ingredients};
 use crate::reduce::Reduction;
 use crate::server::Pace;
 use crate::side::Side;
@@ -54,6 +55,9 @@ pub struct Comparison {
     pub differences: Vec<Difference>,
     /// The intended differences, which were not compared.
     pub intended: BTreeSet<String>,
+    /// The error that has ended the search early, such as a server that did not start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_by: Option<String>,
 }
 
 /// What the workers share.
@@ -76,7 +80,7 @@ struct Worker {
     board: Arc<Board>,
     pair: Pair,
     generator: Generator,
-    intended: Arc<[Pattern]>,
+    intended: Vec<Pattern>,
 }
 
 impl Tally {
@@ -106,18 +110,27 @@ impl Search {
         for sides in pairs.take(self.workers.max(self.pairs.len())) {
             workers.spawn(Worker::new(&board, sides, &templates).work());
         }
-        loop {
+        let error = loop {
             match tokio::time::timeout(PROGRESS_EVERY, workers.join_next()).await {
-                Ok(Some(outcome)) => outcome??,
-                Ok(None) => break,
+                Ok(Some(outcome)) => {
+                    if let Err(error) = outcome? {
+                        break Some(error);
+                    }
+                }
+                Ok(None) => break None,
                 Err(_) => {
                     let comparison = &board.state().comparison;
                     on_progress(comparison.tally, comparison.differences.len());
                 }
             }
-        }
+        };
+        workers.shutdown().await;
 
         let mut comparison = std::mem::take(&mut board.state().comparison);
+        comparison.stopped_by = match error {
+            Some(error) if comparison.differences.is_empty() => return Err(error),
+            error => error.map(|error| error.to_string()),
+        };
         comparison.differences = group(comparison.differences);
         Ok(comparison)
     }
@@ -125,11 +138,8 @@ impl Search {
 
 impl Worker {
     fn new(board: &Arc<Board>, sides: &[Side; 2], templates: &Arc<[Template]>) -> Self {
-        let (patterns, reasons): (Vec<_>, Vec<_>) = Intended::between(sides)
-            .into_iter()
-            .map(|intended| (intended.pattern, intended.reason))
-            .unzip();
-        board.state().comparison.intended.extend(reasons);
+        let intended = Intended::between(sides);
+        board.state().comparison.intended.extend(intended.reasons);
 
         let is_interrupted = |side: &Side| side.conditions.interruption.is_some();
         Self {
@@ -140,7 +150,7 @@ impl Worker {
                 interrupts: sides.iter().any(is_interrupted),
                 templates: Arc::clone(templates),
             },
-            intended: patterns.into(),
+            intended: intended.patterns,
         }
     }
 
@@ -173,7 +183,9 @@ impl Worker {
     ) -> Result<()> {
         let board = &self.board;
         sequence.truncate(mismatch.place + 1);
-        if !self.pair.repeats(&sequence, &mismatch, 2).await? {
+        if !self.pair.repeats(&sequence, &mismatch, 2).await?
+            || !self.pair.lasts(&sequence, &mismatch).await?
+        {
             board.add(None);
             return Ok(());
         }
@@ -243,7 +255,14 @@ impl Board {
             state.comparison.tally.unrepeatable += 1;
             return;
         };
-        let pattern = Pattern::after(&difference, &state.comparison.differences);
+        let Difference {
+            operations,
+            mismatch,
+            ..
+        } = &difference;
+        let earlier = state.comparison.differences.iter();
+        let earlier = earlier.filter(|other| other.mismatch.answer == mismatch.answer);
+        let pattern = Pattern::after(earlier.count() + 1, operations, mismatch);
         Arc::make_mut(&mut state.patterns).push(pattern);
         state.comparison.differences.push(difference);
     }
@@ -270,7 +289,7 @@ fn group(mut differences: Vec<Difference>) -> Vec<Difference> {
         let is_variant = patterns
             .iter()
             .any(|pattern| pattern.explains(&ingredients, &difference.mismatch));
-        patterns.push(Pattern::of(difference));
+        patterns.push(Pattern::of(&difference.operations, &difference.mismatch));
         !is_variant
     });
     differences
@@ -281,11 +300,11 @@ pub async fn replay(sides: &[Side; 2], saved: SavedDifference) -> Result<Compari
     let SavedDifference {
         answer, operations, ..
     } = saved;
-    let (intended, ingredients) = (Intended::between(sides), ingredients(&operations));
+    let intended = Intended::between(sides);
+    let ingredients = ingredients(&operations);
     let is_wanted = |mismatch: &Mismatch| {
-        !intended
-            .iter()
-            .any(|intended| intended.pattern.ignores(&ingredients, mismatch))
+        let mut patterns = intended.patterns.iter();
+        !patterns.any(|pattern| pattern.ignores(&ingredients, mismatch))
     };
 
     let mut pair = Pair::new(sides);

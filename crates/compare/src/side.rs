@@ -19,6 +19,8 @@ pub struct Conditions {
     pub(crate) in_memory: bool,
     pub(crate) is_replicated: bool,
     pub(crate) interruption: Option<Interruption>,
+    /// Whether the client acknowledges its open deliveries at `interrupt`. Both sides of a pair agree on it.
+    pub(crate) settles: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

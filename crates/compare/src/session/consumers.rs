@@ -14,6 +14,7 @@ use crate::operation::{Fields, Operation, STREAM};
 /// No message is delivered again because of the time.
 const ACK_WAIT_NS: u64 = 3_600_000_000_000;
 const BATCH: u64 = 100;
+const ACK: &str = "+ACK";
 /// After this silence, the consumer is asked whether it has more to deliver.
 const SILENCE: Duration = Duration::from_millis(15);
 const DELIVERED_WITHIN: Duration = Duration::from_secs(1);
@@ -34,6 +35,8 @@ pub(super) struct Consumer {
     config: Fields,
     /// The reply subjects of the deliveries without a response.
     outstanding: Vec<String>,
+    /// Those of the deliveries whose response has left them open.
+    deferred: Vec<String>,
 }
 
 impl Session {
@@ -84,7 +87,9 @@ impl Session {
     }
 
     pub(super) async fn reset_consumer(&mut self, name: &str, body: Fields) -> io::Result<()> {
-        self.consumer(name).outstanding.clear();
+        let consumer = self.consumer(name);
+        consumer.outstanding.clear();
+        consumer.deferred.clear();
         self.ask(
             &format!("CONSUMER.RESET.{STREAM}.{name}"),
             body,
@@ -191,17 +196,41 @@ impl Session {
     }
 
     pub(super) async fn acknowledge(&mut self, operation: &Operation) -> io::Result<()> {
-        let outstanding = &mut self.consumer(operation.consumer()).outstanding;
-        let Some(newest) = outstanding.len().checked_sub(1) else {
+        let consumer = self.consumer(operation.consumer());
+        let Some(newest) = consumer.outstanding.len().checked_sub(1) else {
             return Ok(());
         };
+        let index = operation.number("skip").unwrap_or(0).min(newest);
+        let delivery = consumer.outstanding.remove(index);
+
+        let response = operation.text("response").unwrap_or(ACK);
+        if ![ACK, "+TERM"].contains(&response) {
+            consumer.deferred.push(delivery.clone());
+        }
+        self.respond(delivery, response).await
+    }
+
+    /// Acknowledges all open deliveries.
+    pub(super) async fn settle(&mut self) -> io::Result<()> {
+        let mut deliveries = Vec::new();
+        for consumer in self.consumers.values_mut() {
+            deliveries.append(&mut consumer.deferred);
+            deliveries.append(&mut consumer.outstanding);
+        }
+        for delivery in deliveries {
+            self.respond(delivery, ACK).await?;
+        }
+        Ok(())
+    }
+
+    async fn respond(&mut self, delivery: String, response: &str) -> io::Result<()> {
         let request = Request {
-            subject: outstanding.remove(operation.number("skip").unwrap_or(0).min(newest)),
+            subject: delivery,
             headers: Vec::new(),
-            body: operation.text("response").unwrap_or("+ACK").to_owned(),
+            body: response.to_owned(),
         };
-        let response = self.send(request).await?;
-        self.accept(&response);
+        let confirmation = self.send(request).await?;
+        self.accept(&confirmation);
         Ok(())
     }
 

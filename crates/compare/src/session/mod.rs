@@ -106,6 +106,9 @@ impl Session {
             Kind::Ack => self.acknowledge(operation).await,
             Kind::Checkpoint => self.wait_for_copy().await,
             Kind::Interrupt => {
+                if self.conditions.settles {
+                    self.settle().await?;
+                }
                 self.wait_for_copy().await?;
                 self.interrupted_at = Some(OffsetDateTime::now_utc());
                 Ok(())

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::Session;
 use crate::answer::SEQUENCES;
 use crate::client::Request;
-use crate::operation::{COPY, Fields, Kind, Operation, STREAM};
+use crate::operation::{COPY, Fields, Kind, Operation, STREAM, is_header};
 
 /// A message that expires after a second is gone by then.
 const TIMER_FIRED: Duration = Duration::from_millis(1600);
@@ -133,7 +133,7 @@ fn message_of(operation: &Operation, number: usize) -> Request {
     let headers = operation
         .fields
         .iter()
-        .filter(|(field, _)| field.starts_with(char::is_uppercase) && *field != COMMIT);
+        .filter(|(field, _)| is_header(field) && *field != COMMIT);
     let headers = headers.map(|(name, value)| {
         format!(
             "{name}: {}",
