@@ -189,7 +189,7 @@ pub enum BinaryError {
     /// The version is neither in the cache nor on `PATH`, and was not downloaded.
     #[error(
         "nats-server {version} is neither in the cache nor on PATH, and was not downloaded: {reason}\n\
-         To provide a binary, set LIFEBOAT_SERVER (or `ServerRequest::path`) to its path, or copy it to {}",
+         To provide a binary, set LIFEBOAT_SERVER to its path, or copy it to {}",
         cached_at.display()
     )]
     Unavailable {

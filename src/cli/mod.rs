@@ -141,7 +141,7 @@ pub(crate) enum Command {
     Drill(Drill),
     /// Try an upgrade of nats-server with your streams, and report new problems
     ///
-    /// Five drills run on temporary clusters. A drill that does not pass is repeated, with and without the upgrade. The exit
+    /// Six drills run on temporary clusters. A drill that does not pass is repeated, with and without the upgrade. The exit
     /// code is 0 if no problem is new, 10 if one is, and 11 if that is unknown.
     Qualify(Box<Qualify>),
     /// Start a cluster to break and repair step by step
