@@ -39,7 +39,14 @@ def resident_mib(pid: int) -> float:
 
 def measure(sequences: int) -> Usage:
     options = f"--sequences {sequences} --jobs {JOBS} --seed 1 --time-limit 1h --json"
-    command = [find_lifeboat(), "servers", "compare", VERSION, VERSION, *options.split()]
+    command = [
+        find_lifeboat(),
+        "servers",
+        "compare",
+        VERSION,
+        VERSION,
+        *options.split(),
+    ]
     before = cpu_seconds_of_children()
 
     peak_mib = 0.0
