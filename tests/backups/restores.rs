@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use lifeboat_archive::BackupLayout;
+use lifeboat_harness::Cluster;
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
+use semver::Version;
 use serde_json::{Value, json};
 
 use crate::support::context::{STREAM, TIMEOUT, TestContext, edit_json, read_json};
@@ -41,6 +43,24 @@ async fn restores_streams_with_memory_storage(#[values("2.15.1", "2.14.6")] vers
     if version == "2.15.1" {
         assert_eq!(after.config, before.config);
     }
+}
+
+/// With encryption at rest, 2.15 rejects an archive with an empty block.
+#[rstest]
+#[tokio::test]
+async fn restores_a_stream_that_never_had_a_message_into_an_encrypted_server(
+    #[values("2.15.1", "2.12.8")] saved_by: &str,
+) {
+    let source = TestContext::start_version(1, saved_by).await;
+    source.create_stream(STREAM, 1, &json!({})).await;
+    let backup = source.path("backup");
+    let _backup = source.call_backup(STREAM, &backup).expect_code(0);
+
+    let server = Cluster::builder().nodes(1).version(Version::new(2, 15, 1));
+    let target = TestContext::launch(server.encrypted_at_rest("s3cret")).await;
+    let _restored = target.call_restore(&backup, &[]).expect_code(0);
+    target.publish_bulk(STREAM, 1, 10).await;
+    assert_eq!(target.content(STREAM).await.state.last_seq, 1);
 }
 
 /// Older versions of the `nats` CLI give message archives the file name of block archives.

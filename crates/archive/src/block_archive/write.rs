@@ -133,8 +133,8 @@ impl<'a> BlockWriter<'a> {
             let time = last_time.max(self.last_time);
             put_erased(&mut self.block, last_sequence, time, self.key);
         }
-        // A stream without messages has one empty block.
-        if !self.block.is_empty() || self.number == 1 {
+        // A stream that never had a message gets no block, because 2.15 fails to encrypt an empty one.
+        if !self.block.is_empty() {
             self.write_block()?;
         }
         if let Some(index) = self.index.finish(&self.stream, self.last_hash) {

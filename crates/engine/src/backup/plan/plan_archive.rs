@@ -287,6 +287,10 @@ impl RestorePlan {
                 self.format == ArchiveFormat::Message && self.config.contains_key("sources"),
                 "restored origins have another identity",
             ),
+            (
+                scan.format == ArchiveFormat::Block && scan.indexed_sequence == 0,
+                "a server with encryption can reject its empty block",
+            ),
             (!is_s2_file, "servers accept S2 frames only"),
         ];
         let applicable = reasons.iter().find(|(applies, _)| *applies);
