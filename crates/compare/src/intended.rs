@@ -24,6 +24,8 @@ struct Entry {
     servers: Option<VersionReq>,
     changed_in: Option<Version>,
     #[serde(default)]
+    even_if_both: bool,
+    #[serde(default)]
     settles: bool,
     #[serde(flatten)]
     pattern: Pattern,
@@ -42,7 +44,7 @@ pub(crate) struct Intended {
 impl Intended {
     pub(crate) fn between(sides: &[Side; 2]) -> Self {
         let mut intended = Self::default();
-        for entry in FILE.intended.iter().filter(|entry| entry.separates(sides)) {
+        for entry in FILE.intended.iter().filter(|entry| entry.applies_to(sides)) {
             if entry.settles {
                 intended.settles = true;
             } else {
@@ -55,9 +57,10 @@ impl Intended {
 }
 
 impl Entry {
-    fn separates(&self, [left, right]: &[Side; 2]) -> bool {
+    fn applies_to(&self, [left, right]: &[Side; 2]) -> bool {
         match &self.changed_in {
             Some(version) => (left.release() < *version) != (right.release() < *version),
+            None if self.even_if_both => self.describes(left) || self.describes(right),
             None => self.describes(left) != self.describes(right),
         }
     }
