@@ -294,7 +294,9 @@ mod tests {
                 .filter(|row| oldest.minor > 10 || row.since.is_some())
             {
                 let is_drawn = operations.iter().any(|operation| {
-                    row.of.contains(&operation.kind) && operation.fields.contains_key(&row.name)
+                    let value = operation.fields.get(&row.name);
+                    row.of.contains(&operation.kind)
+                        && value.is_some_and(|value| row.values().contains(value))
                 });
                 assert_eq!(is_drawn, oldest.minor > 10, "{} on {oldest}", row.name);
             }

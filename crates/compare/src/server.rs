@@ -25,8 +25,8 @@ const BACKGROUND_WORK: Duration = Duration::from_millis(2);
 const LATE_WORK: Duration = Duration::from_millis(1200);
 /// Servers keep memory of deleted streams, so they are replaced after this many runs.
 const MAX_RUNS: usize = 500;
-/// A server gets one request at a time. Idle threads and frequent garbage collections would cost a third of its CPU time.
-const GO_SETTINGS: &[(&str, &str)] = &[("GOMAXPROCS", "1"), ("GOGC", "400")];
+/// A server gets one request at a time, so further threads would only spin.
+const GO_SETTINGS: &[(&str, &str)] = &[("GOMAXPROCS", "1")];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pace {
