@@ -15,6 +15,7 @@ mod client;
 mod difference;
 mod draw;
 mod intended;
+mod leftovers;
 mod operation;
 mod pair;
 mod pattern;

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use crate::Result;
 use crate::answer::{Answer, FAILED};
 use crate::client::Client;
+use crate::leftovers::StreamDirectories;
 use crate::operation::{Kind, Operation};
 use crate::restore::Backups;
 use crate::session::Session;
@@ -46,12 +47,14 @@ pub(crate) struct Server {
 struct Instance {
     cluster: Cluster,
     address: SocketAddr,
+    directories: StreamDirectories,
     runs: usize,
 }
 
 struct Run<'a> {
     cluster: &'a Cluster,
     address: &'a mut SocketAddr,
+    directories: &'a StreamDirectories,
     interruption: Option<Interruption>,
     session: Session,
     backups: Option<Backups<'a>>,
@@ -110,7 +113,7 @@ impl Server {
             }
         }
 
-        let is_clean = run.session.delete_streams().await.is_ok();
+        let is_clean = run.delete_streams().await.is_ok();
         drop(run);
         self.instance = (is_clean && instance.runs < MAX_RUNS).then_some(instance);
         Ok(answers)
@@ -129,6 +132,7 @@ impl Server {
             .await?;
         Ok(Instance {
             address: own_address(&cluster).await?,
+            directories: StreamDirectories::of(&cluster).await?,
             cluster,
             runs: 0,
         })
@@ -140,6 +144,7 @@ impl<'a> Run<'a> {
         let Instance {
             cluster,
             address,
+            directories,
             runs,
         } = instance;
         *runs += 1;
@@ -154,6 +159,7 @@ impl<'a> Run<'a> {
         Ok(Self {
             cluster,
             address,
+            directories,
             interruption: conditions.interruption,
             session,
             backups,
@@ -171,14 +177,23 @@ impl<'a> Run<'a> {
         }
     }
 
+    async fn delete_streams(&mut self) -> Result<()> {
+        self.session.delete_streams().await?;
+        match self.directories.wait_until_empty().await {
+            true => Ok(()),
+            false => Err("the server keeps files of a deleted stream".into()),
+        }
+    }
+
     async fn interrupt(&mut self) -> Result<()> {
-        if let Some(backups) = &mut self.backups {
+        if let Some(mut backups) = self.backups.take() {
             let backup = backups.save().await?;
             match backups.route == Route::Salvage {
                 true => *self.address = start_nodes(self.cluster).await?,
-                false => self.session.delete_streams().await?,
+                false => self.delete_streams().await?,
             }
             backups.restore(&backup).await?;
+            self.backups = Some(backups);
         } else {
             if self.interruption == Some(Interruption::Kill) {
                 pause_for(POSITIONS_WRITTEN).await;

@@ -7,7 +7,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Value, json};
 
 use super::Session;
-use crate::answer::SEQUENCES;
+use crate::answer::{Answer, ERROR, SEQUENCES};
 use crate::client::Request;
 use crate::operation::{COPY, Fields, Kind, Operation, STREAM, is_header};
 
@@ -17,6 +17,10 @@ const TIMER_FIRED: Duration = Duration::from_millis(1600);
 const COPIED_WITHIN: Duration = Duration::from_secs(3);
 const COPY_QUIET: Duration = Duration::from_millis(25);
 const COMMIT: &str = "Nats-Batch-Commit";
+/// After the last stream of an account is deleted, a server removes two parent directories in the background. Each removal
+/// can fail the creation of the next stream with this error.
+const STORE_NOT_CREATED: u32 = 10049;
+const CREATE_ATTEMPTS: usize = 3;
 
 impl Session {
     pub(super) async fn create_stream(&mut self, fields: Fields) -> io::Result<()> {
@@ -25,7 +29,16 @@ impl Session {
             String::from("subjects"),
             json!(["a", "b", "c", "a.>", "b.>"]),
         );
-        self.put_stream("CREATE", config, fields).await
+
+        for _ in 0..CREATE_ATTEMPTS {
+            self.answer = Answer::default();
+            self.put_stream("CREATE", config.clone(), fields.clone())
+                .await?;
+            if self.answer.facts.get(ERROR) != Some(&json!(STORE_NOT_CREATED)) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn put_stream(
