@@ -13,6 +13,8 @@ use crate::vocabulary::{FieldRow, VOCABULARY};
 
 /// How much less often a rare feature is on.
 const RARITY: f32 = 6.0;
+/// Each sequence multiplies each weight by one of these, so that some sequences mostly consume, and others mostly delete.
+const EMPHASES: [usize; 3] = [1, 1, 4];
 /// The settings of users that refer to their own subjects and messages, or make answers depend on the time.
 const UNUSABLE: [&str; 10] = [
     "subject_transform",
@@ -89,14 +91,14 @@ impl Generator {
                 && since.is_none_or(|since| *since <= self.oldest)
         };
 
-        let mut kinds = Vec::new();
+        let mut operations = Vec::new();
         for row in &VOCABULARY.operations {
             if is_on(
                 row.feature.as_ref().unwrap_or(&row.kind.to_string()),
                 row.since.as_ref(),
                 0.5,
             ) {
-                kinds.extend([row.kind].repeat(row.weight));
+                operations.push(row);
             }
         }
         let fields = VOCABULARY.fields.iter().filter(|row| {
@@ -107,6 +109,12 @@ impl Generator {
             )
         });
         let fields = fields.collect();
+
+        let mut kinds = Vec::new();
+        for row in operations {
+            let emphasis = rng.choice(EMPHASES).unwrap_or(1);
+            kinds.extend([row.kind].repeat(row.weight * emphasis));
+        }
         Drawing {
             rng,
             kinds,

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use lifeboat_wait::pause_for;
 use serde_json::{Value, json};
 
 use super::Session;
@@ -15,6 +16,9 @@ use crate::operation::{Fields, Operation, STREAM};
 const ACK_WAIT_NS: u64 = 3_600_000_000_000;
 const BATCH: u64 = 100;
 const ACK: &str = "+ACK";
+const DELAYED_NAK: &str = "-NAK ";
+/// Servers look for expired deliveries 10 ms after a response with a delay.
+const DELAY_NOTICED: Duration = Duration::from_millis(50);
 /// After this silence, the consumer is asked whether it has more to deliver.
 const SILENCE: Duration = Duration::from_millis(15);
 const DELIVERED_WITHIN: Duration = Duration::from_secs(1);
@@ -196,18 +200,25 @@ impl Session {
     }
 
     pub(super) async fn acknowledge(&mut self, operation: &Operation) -> io::Result<()> {
-        let consumer = self.consumer(operation.consumer());
-        let Some(newest) = consumer.outstanding.len().checked_sub(1) else {
-            return Ok(());
-        };
-        let index = operation.number("skip").unwrap_or(0).min(newest);
-        let delivery = consumer.outstanding.remove(index);
-
         let response = operation.text("response").unwrap_or(ACK);
-        if ![ACK, "+TERM"].contains(&response) {
-            consumer.deferred.push(delivery.clone());
+        for _ in 0..operation.number("count").unwrap_or(1) {
+            let consumer = self.consumer(operation.consumer());
+            let Some(newest) = consumer.outstanding.len().checked_sub(1) else {
+                break;
+            };
+            let index = operation.number("skip").unwrap_or(0).min(newest);
+            let delivery = consumer.outstanding.remove(index);
+            if ![ACK, "+TERM"].contains(&response) {
+                consumer.deferred.push(delivery.clone());
+            }
+
+            self.respond(delivery, response).await?;
         }
-        self.respond(delivery, response).await
+
+        if response.starts_with(DELAYED_NAK) && !self.answer.requests.is_empty() {
+            pause_for(DELAY_NOTICED).await;
+        }
+        Ok(())
     }
 
     /// Acknowledges all open deliveries.

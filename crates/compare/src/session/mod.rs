@@ -28,6 +28,8 @@ pub(crate) struct Session {
     has_copy: bool,
     /// The payload of a message is its number.
     published: usize,
+    /// The atomic batch that the next `publish_batch` continues.
+    open_batch: Option<streams::Batch>,
     /// Messages from before have to keep an earlier time.
     interrupted_at: Option<OffsetDateTime>,
 }
@@ -42,6 +44,7 @@ impl Session {
             consumers: BTreeMap::new(),
             has_copy: false,
             published: 0,
+            open_batch: None,
             interrupted_at: None,
         }
     }
@@ -106,6 +109,8 @@ impl Session {
             Kind::Ack => self.acknowledge(operation).await,
             Kind::Checkpoint => self.wait_for_copy().await,
             Kind::Interrupt => {
+                // Only the memory of a server has an open batch.
+                self.open_batch = None;
                 if self.conditions.settles {
                     self.settle().await?;
                 }

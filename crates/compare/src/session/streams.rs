@@ -17,10 +17,16 @@ const TIMER_FIRED: Duration = Duration::from_millis(1600);
 const COPIED_WITHIN: Duration = Duration::from_secs(3);
 const COPY_QUIET: Duration = Duration::from_millis(25);
 const COMMIT: &str = "Nats-Batch-Commit";
+const STAYS_OPEN: &str = "stays_open";
 /// After the last stream of an account is deleted, a server removes two parent directories in the background. Each removal
 /// can fail the creation of the next stream with this error.
 const STORE_NOT_CREATED: u32 = 10049;
 const CREATE_ATTEMPTS: usize = 3;
+
+pub(super) struct Batch {
+    id: usize,
+    messages: usize,
+}
 
 impl Session {
     pub(super) async fn create_stream(&mut self, fields: Fields) -> io::Result<()> {
@@ -110,23 +116,19 @@ impl Session {
 
     pub(super) async fn publish(&mut self, operation: &Operation) -> io::Result<()> {
         let count = operation.number("count").unwrap_or(1);
-        let batch = self.published;
         for position in 1..=count {
             self.published += 1;
             let mut request = message_of(operation, self.published);
             if operation.kind == Kind::PublishBatch {
-                request.headers.extend([
-                    format!("Nats-Batch-Id: batch{batch}"),
-                    format!("Nats-Batch-Sequence: {position}"),
-                ]);
-                let commit = operation.text(COMMIT).unwrap_or("1");
-                request
-                    .headers
-                    .extend((position == count).then(|| format!("{COMMIT}: {commit}")));
+                let commits = position == count && !operation.fields.contains_key(STAYS_OPEN);
+                let commit = commits.then(|| operation.text(COMMIT).unwrap_or("1"));
+                request.headers.extend(self.extend_batch(commit));
             }
 
             let response = self.send(request).await?;
             let Some(acknowledgement) = self.accept(&response) else {
+                self.open_batch
+                    .take_if(|_| operation.kind == Kind::PublishBatch);
                 break;
             };
             if let Some(sequence) = acknowledgement.get("seq") {
@@ -139,6 +141,25 @@ impl Session {
         }
         self.add_republished();
         Ok(())
+    }
+
+    /// Returns the headers that add the current message to the open batch, or to a new one.
+    fn extend_batch(&mut self, commit: Option<&str>) -> Vec<String> {
+        let mut batch = self.open_batch.take().unwrap_or(Batch {
+            id: self.published - 1,
+            messages: 0,
+        });
+        batch.messages += 1;
+
+        let mut headers = vec![
+            format!("Nats-Batch-Id: batch{}", batch.id),
+            format!("Nats-Batch-Sequence: {}", batch.messages),
+        ];
+        match commit {
+            Some(value) => headers.push(format!("{COMMIT}: {value}")),
+            None => self.open_batch = Some(batch),
+        }
+        headers
     }
 }
 
