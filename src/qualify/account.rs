@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use lifeboat_archive::model::config::{ConsumerConfig, StreamConfig};
 use lifeboat_archive::model::upstreams;
 use lifeboat_compare::Template;
 use lifeboat_engine::config_files::{ConfigFilesError, read_all};
@@ -105,12 +106,16 @@ impl Account {
 
         let mut streams = self.streams.clone();
         streams.retain(|_, stream| {
-            let replicas = replicas_of(&stream.config).unwrap_or(1);
+            let replicas = StreamConfig::of(&stream.config).replicas();
             stream.consumers.retain(|consumer| {
                 consumer.get("mem_storage") != Some(&json!(true))
-                    || !is_cleared(replicas_of(consumer).unwrap_or(replicas))
+                    || !is_cleared(
+                        ConsumerConfig::of(consumer)
+                            .stated_replicas()
+                            .unwrap_or(replicas),
+                    )
             });
-            stream.config.get("storage") != Some(&json!("memory")) || !is_cleared(replicas)
+            !StreamConfig::of(&stream.config).is_in_memory() || !is_cleared(replicas)
         });
         loop {
             let is_left_out =
@@ -128,7 +133,7 @@ impl Account {
     pub(crate) fn has_replicas(&self) -> bool {
         self.streams
             .values()
-            .any(|stream| replicas_of(&stream.config) > Some(1))
+            .any(|stream| StreamConfig::of(&stream.config).replicas() > 1)
     }
 
     /// Returns the streams that clients publish to, for a comparison of answers.
@@ -156,11 +161,6 @@ impl Account {
         });
         format!("{:#}\n", Value::from_iter(entries))
     }
-}
-
-fn replicas_of(config: &Config) -> Option<u64> {
-    let replicas = config.get("num_replicas")?.as_u64()?;
-    (replicas > 0).then_some(replicas)
 }
 
 fn without_labels(value: &Value) -> Value {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 use lifeboat_engine::audit::{
     Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
@@ -320,7 +321,7 @@ fn stream_json(stream: &StreamFacts, view: &AuditView<'_>) -> Value {
         "name": stream.name,
         "reachable": stream.info.is_some(),
         "replicas": stream.replicas(),
-        "storage": stream.info.as_ref().map(|info| &info.config["storage"]),
+        "storage": stream.info.as_ref().map(|info| StreamConfig::of(&info.config).storage().name()),
         "leader": stream.leader(),
         "nodes": stream.holders(),
         "messages": state.map(|state| state.messages),

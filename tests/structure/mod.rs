@@ -1,5 +1,6 @@
 //! Rules for the sources that the compiler can't check.
 
+mod config_reads;
 mod module_graph;
 mod unrun_tests;
 

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::jetstream::{Connection, Exporter, RequestError};
-use lifeboat_archive::model::{copy_configs, count};
+use lifeboat_archive::model::{RetentionPolicy, copy_configs, count};
 use lifeboat_archive::offline::is_mirror;
 pub(crate) use lifeboat_archive::offline::short_hash;
 
@@ -145,20 +145,20 @@ pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
 }
 
 /// Returns what has to follow the advice to create a copy again, for its retention policy and that of its upstream.
-pub(crate) fn recreation_warning(own: Option<&str>, upstream: Option<&str>) -> String {
+pub(crate) fn recreation_warning(own: RetentionPolicy, upstream: RetentionPolicy) -> String {
     let of_copy = match own {
-        None | Some("limits") => "",
-        Some(_) => {
+        RetentionPolicy::Limits => "",
+        RetentionPolicy::Interest | RetentionPolicy::WorkQueue => {
             ". A queue that is created again gets its finished jobs again, unless its source has an opt_start_seq, and lacks the \
              unfinished ones that its upstream has lost"
         }
     };
     let of_upstream = match upstream {
-        Some("interest") => {
+        RetentionPolicy::Interest => {
             ". Its upstream is an interest stream, which drops the jobs that wait for a deleted copy; keep them with a durable \
              consumer there, until the new copy has them"
         }
-        None | Some(_) => "",
+        RetentionPolicy::Limits | RetentionPolicy::WorkQueue => "",
     };
     [of_copy, of_upstream].concat()
 }

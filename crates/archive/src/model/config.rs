@@ -4,16 +4,21 @@
 //! field, an empty one and a default are equal. Fields that only a newer server knows are no difference and stay
 //! unchanged.
 
+mod field_type;
+mod fields;
+mod views;
+
 use std::fmt;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConfigKind {
-    Stream,
-    Consumer,
-}
+pub use field_type::FieldType;
+pub use fields::{ConfigKind, Field};
+pub use views::{
+    ConfigJson, ConsumerConfig, RetentionPolicy, Storage, StreamConfig, links_mut, mirror_mut,
+    sources_mut,
+};
 
 /// Whether a stream accepts atomic batches.
 pub fn allows_batches(config: &Map<String, Value>) -> bool {
@@ -40,75 +45,6 @@ impl fmt::Display for Change {
 /// The prefix of the metadata keys that servers set.
 const SERVER_METADATA_PREFIX: &str = "_nats.";
 
-/// Limits for which zero and negative values mean unlimited.
-const UNLIMITED: [&str; 8] = [
-    "max_age",
-    "max_bytes",
-    "max_consumers",
-    "max_deliver",
-    "max_msg_size",
-    "max_msgs",
-    "max_msgs_per_subject",
-    "rate_limit_bps",
-];
-
-/// Fields that servers omit if they are empty. If a file does not contain them, they are empty.
-const OMITTED_IF_EMPTY: [&str; 33] = [
-    "allow_atomic",
-    "allow_batched",
-    "allow_msg_counter",
-    "allow_msg_schedules",
-    "allow_msg_ttl",
-    "backoff",
-    "consumer_limits",
-    "deliver_group",
-    "deliver_subject",
-    "description",
-    "direct",
-    "filter_subject",
-    "filter_subjects",
-    "flow_control",
-    "headers_only",
-    "idle_heartbeat",
-    "inactive_threshold",
-    "max_batch",
-    "max_bytes",
-    "max_expires",
-    "mem_storage",
-    "metadata",
-    "mirror",
-    "no_ack",
-    "pause_until",
-    "placement",
-    "rate_limit_bps",
-    "republish",
-    "sample_freq",
-    "sources",
-    "subject_delete_marker_ttl",
-    "subject_transform",
-    "subjects",
-];
-
-/// Returns the default that servers use for a field (`stream.go`, `consumer.go`).
-fn default_value(kind: ConfigKind, field: &str) -> Option<Value> {
-    Some(match (kind, field) {
-        (ConfigKind::Stream, "retention") => Value::from("limits"),
-        (ConfigKind::Stream, "discard") => Value::from("old"),
-        (ConfigKind::Stream, "storage") => Value::from("file"),
-        (ConfigKind::Stream, "compression") => Value::from("none"),
-        (ConfigKind::Stream, "persist_mode") => Value::from("default"),
-        (ConfigKind::Stream, "num_replicas") => Value::from(1),
-        (ConfigKind::Stream, "duplicate_window") => Value::from(120_000_000_000_u64),
-        (ConfigKind::Consumer, "deliver_policy") => Value::from("all"),
-        (ConfigKind::Consumer, "replay_policy") => Value::from("instant"),
-        (ConfigKind::Consumer, "ack_policy" | "priority_policy") => Value::from("none"),
-        (ConfigKind::Consumer, "ack_wait") => Value::from(30_000_000_000_u64),
-        (ConfigKind::Consumer, "max_ack_pending") => Value::from(1000),
-        (ConfigKind::Consumer, "max_waiting") => Value::from(512),
-        _ => return None,
-    })
-}
-
 /// Returns the fields in which the configuration on the server differs from the saved one.
 pub fn differences(
     kind: ConfigKind,
@@ -117,7 +53,7 @@ pub fn differences(
 ) -> Vec<Change> {
     let omitted = live
         .keys()
-        .filter(|field| OMITTED_IF_EMPTY.contains(&field.as_str()) && !saved.contains_key(*field));
+        .filter(|field| is_omitted_if_empty(kind, field) && !saved.contains_key(*field));
     let fields = saved.keys().chain(omitted);
     let changes = fields.filter_map(|field| {
         let old = normalized_value(kind, field, live);
@@ -157,16 +93,22 @@ fn normalized_value(kind: ConfigKind, field: &str, config: &Map<String, Value>) 
         remove_server_metadata(&mut value);
     }
     let value = remove_empty(value);
-    let is_unlimited = UNLIMITED.contains(&field) && value.as_i64().is_some_and(|limit| limit <= 0);
-    let is_default = default_value(kind, field).is_some_and(|default| default == value);
+    let is_default = kind
+        .field(field)
+        .is_some_and(|known| known.is_default(&value));
     // A stream without subjects uses its name as the subject.
     let is_default_subject = field == "subjects"
         && matches!(value.as_array().map(Vec::as_slice), Some([subject])
             if Some(subject) == config.get("name"));
-    if is_unlimited || is_default || is_default_subject {
+    if is_default || is_default_subject {
         return Value::Null;
     }
     value
+}
+
+fn is_omitted_if_empty(kind: ConfigKind, field: &str) -> bool {
+    kind.field(field)
+        .is_some_and(|known| known.is_omitted_if_empty)
 }
 
 fn remove_server_metadata(metadata: &mut Value) {
@@ -213,12 +155,13 @@ pub fn config_to_create(saved: &Map<String, Value>) -> Map<String, Value> {
 /// Returns the configuration for updating a stream or consumer. Fields that are missing in the file keep their
 /// values.
 pub fn config_to_update(
+    kind: ConfigKind,
     saved: &Map<String, Value>,
     live: &Map<String, Value>,
 ) -> Map<String, Value> {
     let mut config = config_to_create(saved);
     for (field, value) in live {
-        if !saved.contains_key(field) && !OMITTED_IF_EMPTY.contains(&field.as_str()) {
+        if !saved.contains_key(field) && !is_omitted_if_empty(kind, field) {
             config.insert(field.clone(), value.clone());
         }
     }
@@ -286,7 +229,7 @@ mod tests {
         let saved = map(json!({ "name": "A", "metadata": { "_nats.ver": "1" } }));
         let live = map(json!({ "name": "A", "description": "gone", "a_new_thing": 7 }));
         assert_eq!(
-            Value::Object(config_to_update(&saved, &live)),
+            Value::Object(config_to_update(ConfigKind::Stream, &saved, &live)),
             json!({ "name": "A", "a_new_thing": 7 })
         );
     }

@@ -17,7 +17,7 @@ mod system_filter;
 mod text;
 mod upstreams;
 
-pub use config::{Change, consumer_differences, stream_differences};
+pub use config::{Change, RetentionPolicy, consumer_differences, stream_differences};
 pub use consumer::{
     ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable,
     is_short_lived, starts_at_end,
@@ -30,7 +30,7 @@ pub use identity::{Identity, Life, Origin};
 pub(crate) use message::header_value;
 pub use message::{Fingerprint, StoredMessage};
 pub use name_filter::{NameFilter, PLACEHOLDER_PREFIX};
-pub use retention::{Retention, RetentionPolicy};
+pub use retention::Retention;
 pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
 pub use system_filter::SystemFilter;

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::model::config::{RetentionPolicy, StreamConfig};
+
 /// The retention policy and the limits of a stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
@@ -20,19 +22,6 @@ pub struct Retention {
     pub age_ns: Option<u64>,
 }
 
-/// The retention policy of a stream.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum RetentionPolicy {
-    /// The server keeps acknowledged messages.
-    #[default]
-    Limits,
-    /// The server removes a message once all consumers have acknowledged it.
-    Interest,
-    /// The server removes a message once one consumer has acknowledged it.
-    WorkQueue,
-}
-
 impl Retention {
     /// Reads the retention settings of a stream configuration. Limits that make the server reject new messages
     /// instead of evicting old ones (`discard: new`) are left out.
@@ -45,11 +34,7 @@ impl Retention {
         let rejects_per_subject = config.get("discard_new_per_subject") == Some(&Value::Bool(true));
         let rejects_new = text("discard") == Some("new");
         Self {
-            policy: match text("retention") {
-                Some("interest") => RetentionPolicy::Interest,
-                Some("workqueue") => RetentionPolicy::WorkQueue,
-                Some(_) | None => RetentionPolicy::Limits,
-            },
+            policy: StreamConfig::of(config).retention(),
             messages: number("max_msgs").filter(|_| !rejects_new),
             per_subject: number("max_msgs_per_subject").filter(|_| !rejects_per_subject),
             bytes: number("max_bytes").filter(|_| !rejects_new),

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
+use crate::model::config::StreamConfig;
+
 /// Returns the names of the streams in the same account that a stream mirrors or sources.
 pub fn upstreams(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
     upstream_configs(config).map(|(name, _)| name)
@@ -20,8 +22,7 @@ pub fn upstream_configs(config: &Map<String, Value>) -> impl Iterator<Item = (&s
 /// Returns the configuration of a stream's mirror and of each of its sources, wherever their upstreams are.
 #[doc(hidden)]
 pub fn copy_configs(config: &Map<String, Value>) -> impl Iterator<Item = &Value> {
-    let sources = config.get("sources").and_then(Value::as_array);
-    sources.into_iter().flatten().chain(config.get("mirror"))
+    StreamConfig::of(config).links()
 }
 
 /// Groups streams so that each group only depends on the groups before it. Within a group, the given order is

@@ -17,6 +17,7 @@ use super::rewrite_source::{RewriteOptions, RewriteSource};
 use super::source_resumption::SourceResumption;
 use super::staging::Staging;
 use super::{store_check, store_in_use};
+use crate::model::config::StreamConfig;
 use crate::{Archive, ArchiveFormat, Level, ReadCallback, copy_blocks, write_directory};
 
 /// Options for [`extract`].
@@ -131,7 +132,8 @@ fn write_store(
     // store. Older servers rebuild newer indexes from the blocks, so that these must have no removed messages. Sourced
     // messages name an upstream that may have been restored since, so they are written again.
     let has_only_live = scan.totals.is_some();
-    let can_copy = has_only_live && is_same_name && !source.meta.config.contains_key("sources");
+    let can_copy =
+        has_only_live && is_same_name && !StreamConfig::of(&source.meta.config).has_sources();
     if scan.format == ArchiveFormat::Block && scan.is_exact && can_copy {
         copy_blocks(stream, directory)?;
         source.archive.messages(Some(&scan.live), &mut |message| {

@@ -16,6 +16,7 @@ use super::manifest::Manifest;
 use super::resumption::{Resumption, describe_repeated_deliveries};
 use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
 use super::staging::{Staging, is_transient};
+use crate::model::config::StreamConfig;
 use crate::{
     Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan, Sequences, time_text,
 };
@@ -87,8 +88,8 @@ fn open_source(
     let mut assessment = assess(backup, Level::Checksums, None)?;
     assessment.defects.check()?;
     // Every server restores a block archive, except for a stream with memory storage.
-    let storage = backup.config().and_then(|config| config.get("storage"));
-    let format = match storage.is_some_and(|storage| storage == "memory") {
+    let config = backup.config().map(StreamConfig::of);
+    let format = match config.is_some_and(StreamConfig::is_in_memory) {
         true => ArchiveFormat::Message,
         false => ArchiveFormat::Block,
     };

@@ -13,6 +13,7 @@ use super::digest::{DigestWriter, MessageDigest};
 use super::durability::sync_file;
 use super::error::{OfflineError, Result};
 use super::info::deleted;
+use crate::model::config::{ConsumerConfig, StreamConfig};
 use crate::write::{IndexFile, write_tar_with};
 use crate::{
     Archive, ArchiveFormat, Consumer, Level, Message, MessageTotals, ReadCallback, Scan, Sequences,
@@ -66,11 +67,10 @@ impl RewriteSource {
             return Err(OfflineError::invalid(meta.name, INVALID_NAME));
         }
         if options.file_storage {
-            let storage = String::from("storage");
-            meta.config.insert(storage, Value::from("file"));
+            meta.config
+                .insert(String::from("storage"), Value::from("file"));
         }
-        let storage = meta.config.get("storage").and_then(Value::as_str);
-        if options.format == ArchiveFormat::Block && storage == Some("memory") {
+        if options.format == ArchiveFormat::Block && StreamConfig::of(&meta.config).is_in_memory() {
             let name = meta.name;
             return Err(OfflineError::MemoryStream { name });
         }
@@ -104,13 +104,14 @@ impl RewriteSource {
         for consumer in &mut self.scan.consumers {
             consumer.config.shift_remove("mem_storage");
         }
-        let is_replicated = |value: &Value| value.as_u64().is_some_and(|replicas| replicas > 1);
+
         let consumers = self.scan.consumers.iter_mut();
         let configs = consumers.map(|consumer| &mut consumer.config);
-        for config in configs.chain([&mut self.meta.config]) {
-            if config.get("num_replicas").is_some_and(is_replicated) {
-                config.insert(String::from("num_replicas"), Value::from(1));
-            }
+        let replicated =
+            configs.filter(|config| ConsumerConfig::of(&**config).stated_replicas() > Some(1));
+        let is_replicated = StreamConfig::of(&self.meta.config).replicas() > 1;
+        for config in replicated.chain(is_replicated.then_some(&mut self.meta.config)) {
+            config.insert(String::from("num_replicas"), Value::from(1));
         }
     }
 
@@ -226,7 +227,7 @@ pub fn raise_size_limit(config: &mut Map<String, Value>, bytes: u64) {
 
 /// Whether a stream with this configuration is a mirror.
 pub fn is_mirror(config: &Map<String, Value>) -> bool {
-    config.get("mirror").is_some_and(Value::is_object)
+    StreamConfig::of(config).is_mirror()
 }
 
 const INVALID_NAME: &str = "a stream can't have this name";

@@ -16,6 +16,7 @@ use super::backup_files::BackupFiles;
 use super::error::Result;
 use super::source_positions::{SOURCES_FILE, SourcePositions};
 use crate::block_archive::SOURCE_INDEX_KEY;
+use crate::model::config::{StreamConfig, sources_mut};
 use crate::model::count;
 use crate::{Message, Scan};
 
@@ -71,13 +72,12 @@ impl SourceResumption {
             last_time: last_time.filter(|time| time.starts_with('2')),
             ..Self::default()
         };
-        let replicas = config.get("num_replicas").and_then(Value::as_u64);
-        let is_replicated = replicas.is_some_and(|replicas| replicas > 1);
-        let subjects = config.get("subjects").and_then(Value::as_array);
-        let has_subjects = subjects.is_some_and(|subjects| !subjects.is_empty());
-        let Some(sources) = config.get_mut("sources").and_then(Value::as_array_mut) else {
+        let is_replicated = StreamConfig::of(config).replicas() > 1;
+        let has_subjects = StreamConfig::of(config).subjects().next().is_some();
+        let sources = sources_mut(config);
+        if sources.is_empty() {
             return Ok(resumption);
-        };
+        }
         let is_only_input = sources.len() == 1 && !has_subjects;
         let last = scan.last_sequence;
         if scan.live.len() == last || (is_only_input && scan.live.contains(last)) {
@@ -143,7 +143,7 @@ impl SourceResumption {
     /// Sets the temporary starts as `opt_start_seq`. They must not stay: servers up to 2.14 would return to them
     /// whenever they restart with an empty stream.
     pub fn set_starts(&self, config: &mut Map<String, Value>) {
-        for source in sources_of(config) {
+        for source in sources_mut(config) {
             if let Some(start) = self.starts.get(&SourcePositions::key(source)) {
                 source["opt_start_seq"] = Value::from(*start);
             }
@@ -165,7 +165,7 @@ impl SourceResumption {
         let Some(time) = self.last_time.as_deref() else {
             return;
         };
-        for source in sources_of(config) {
+        for source in sources_mut(config) {
             if self.starts.contains_key(&SourcePositions::key(source)) {
                 source["opt_start_time"] = Value::from(time);
                 self.notes.push(format!(
@@ -249,11 +249,6 @@ impl SourceResumption {
             name(source)
         ));
     }
-}
-
-fn sources_of(config: &mut Map<String, Value>) -> impl Iterator<Item = &mut Value> {
-    let sources = config.get_mut("sources").and_then(Value::as_array_mut);
-    sources.into_iter().flatten()
 }
 
 fn name(source: &Value) -> &str {

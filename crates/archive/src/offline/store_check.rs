@@ -9,6 +9,7 @@ use super::error::{OfflineError, Result};
 use crate::block_archive::config_path;
 use crate::files;
 use crate::model::SubjectPattern;
+use crate::model::config::StreamConfig;
 use crate::{METADATA_FILE, StreamMeta};
 
 /// Checks that the directory belongs to a standalone server, and returns the directory with its accounts.
@@ -127,7 +128,7 @@ fn subjects(config: &Map<String, Value>) -> Vec<SubjectPattern> {
     let configured = configured.into_iter().flatten().filter_map(Value::as_str);
     let mut subjects: Vec<SubjectPattern> =
         configured.filter_map(|text| text.parse().ok()).collect();
-    let has_upstream = config.contains_key("mirror") || config.contains_key("sources");
+    let has_upstream = StreamConfig::of(config).is_copy();
     if subjects.is_empty() && !has_upstream {
         let name = config.get("name").and_then(Value::as_str);
         subjects.extend(name.and_then(|name| name.parse().ok()));

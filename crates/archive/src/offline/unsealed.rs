@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use super::account::AccountFiles;
 use super::backup_files::BackupFiles;
+use crate::model::config::StreamConfig;
 use crate::model::{Retention, RetentionPolicy, count, parse_time_ns};
 use crate::{ArchiveFormat, BackupLayout, Consumer, Scan, StreamState};
 
@@ -136,7 +137,7 @@ impl BackupFiles {
             .filter(|_| self.manifest.is_none())?
             .consumer_count;
         let had = count(counted, "consumer");
-        let is_replicated = self.config()?.get("num_replicas").and_then(Value::as_u64) > Some(1);
+        let is_replicated = StreamConfig::of(self.config()?).replicas() > 1;
         match scan.consumers.len() as u64 {
             0 if counted > 0 => Some(format!(
                 "the backup has no consumers, but the stream had {had}: it was taken with --no-consumers, or all had memory storage"

@@ -9,6 +9,7 @@ use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Event, Lookup, OBSERVED};
 use crate::model::TestResult;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// What a stream shows after it has lost messages.
 pub(super) const LOSSES: [FindingKind; 5] = [
@@ -205,9 +206,7 @@ fn is_meant_for_memory(check: StreamCheck<'_>) -> bool {
 }
 
 fn is_in_memory(config: &Config) -> bool {
-    config
-        .get("storage")
-        .is_some_and(|storage| storage == "memory")
+    StreamConfig::of(config).is_in_memory()
 }
 
 pub(super) fn has_jump_of_app(check: StreamCheck<'_>) -> bool {

@@ -17,6 +17,7 @@ use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use crate::spec::StreamSpec;
 use lifeboat_archive::model::Digest;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_engine::jetstream::{Connection, Delivery};
 
 /// How long replicas get to store a probe message and its acknowledgement, so that the servers stop while they are idle.
@@ -199,8 +200,7 @@ impl Prober<'_, '_> {
     ) {
         // Other streams can remove the message before it is copied. The last messages of a continuous workload have
         // just shown that the copies work.
-        let retention = upstream.intended.config.get("retention");
-        let is_kept = retention.is_none_or(|policy| policy == "limits");
+        let is_kept = !StreamConfig::of(&upstream.intended.config).is_queue();
         let name = &upstream.intended.name;
         let copies = self.streams.iter();
         let copies = copies.filter(|copy| upstreams_of(self.context, copy.settled).contains(name));
@@ -211,7 +211,7 @@ impl Prober<'_, '_> {
             // In a copy with limits, the message evicts another one, which all replicas have to do before they stop.
             let is_awaited = is_kept
                 && (self.context.setup.workload.rate == 0 || is_limited(spec))
-                && (spec.config.get("retention")).is_none_or(|policy| policy == "limits");
+                && !StreamConfig::of(&spec.config).is_queue();
             let copied = spec.details.routing.copied(name, subject);
             let Some(subject) = copied.first().filter(|_| is_awaited) else {
                 if is_first {

@@ -13,6 +13,7 @@ use super::replica_read_api;
 use crate::environment::{App, DrillContext, has_copied_all, replicas_equal, running_members};
 use crate::history::{AppEvent, Event};
 use crate::spec::StreamSpec;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// Finds the streams that applications use and that are not `declared`. Returns those to read from disk, and reads the others.
 pub(super) async fn read_app_streams(
@@ -68,7 +69,8 @@ async fn read_stream(
         return Ok(None);
     };
     let nodes = running_members(context.cluster(), &members);
-    let expected = (context.setup.expected_replicas).or(config["num_replicas"].as_u64());
+    let expected =
+        (context.setup.expected_replicas).or(StreamConfig::of(&config).stated_replicas());
     let config = config.as_object().cloned().unwrap_or_default();
     // The checker reports copies that stay behind, and replicas that stay different.
     let _caught_up = until(patience(context), || {

@@ -12,6 +12,7 @@ use super::context::DrillContext;
 use crate::history::{AccountFact, Event, HistoryWriter};
 use crate::spec::StreamSpec;
 use lifeboat_archive::Level;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{BackupFiles, MessageFilter, assess, read_messages};
 use lifeboat_engine::backup::{Overrides, RestoreOptions, restore_stream};
@@ -44,7 +45,7 @@ pub(super) async fn restore_initial(
     if let Ok(publisher) = context.publisher(name) {
         publisher.continue_after(last_number);
     }
-    let replicas = config.get("num_replicas").and_then(Value::as_u64);
+    let replicas = StreamConfig::of(&config).stated_replicas();
     let options = RestoreOptions {
         overrides: Overrides {
             replicas: replicas.and_then(|replicas| usize::try_from(replicas).ok()),

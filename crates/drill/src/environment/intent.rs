@@ -15,6 +15,7 @@ use crate::history::{
     STANDBY, StepResult,
 };
 use crate::spec::StreamSpec;
+use lifeboat_archive::model::config::StreamConfig;
 
 type Config = Map<String, Value>;
 
@@ -370,7 +371,7 @@ impl Intent {
         }
         (settings.alternatives).retain(|(field, _)| !expect.config.contains_key(field));
         settings.config.extend(expect.config.clone());
-        let configured = settings.config.get("num_replicas").and_then(Value::as_u64);
+        let configured = StreamConfig::of(&settings.config).stated_replicas();
         let consumers = stream.consumers.current.iter();
         let consumers = consumers.map(|(name, intent)| {
             let presence = presence(!intent.is_deleted && !expect.deleted_consumers.contains(name));

@@ -11,6 +11,7 @@ use super::error::RestoreTestError;
 use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::backup::{RestoreSeries, StreamBackup};
 use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
@@ -40,10 +41,9 @@ pub(super) struct TestCluster {
 /// the restore of a stream with more replicas is rejected later.
 pub(super) fn replicas_of(stream: &StreamInput, settings: &RestoreTestSettings) -> u64 {
     let config = settings.overrides.apply(&stream.config);
-    let replicas = config
-        .ok()
-        .and_then(|config| config.get("num_replicas")?.as_u64());
-    replicas.unwrap_or(1).clamp(1, MAX_REPLICAS)
+    StreamConfig::of(&config.unwrap_or_default())
+        .replicas()
+        .min(MAX_REPLICAS)
 }
 
 pub(super) fn check_free_space(
@@ -79,8 +79,7 @@ async fn needed_payload(streams: &[StreamInput], settings: &RestoreTestSettings)
     let mut needed = None;
     for stream in streams {
         let config = settings.overrides.apply(&stream.config).unwrap_or_default();
-        let is_in_memory = config.get("storage").is_some_and(|kind| kind == "memory");
-        if is_in_memory
+        if StreamConfig::of(&config).is_in_memory()
             && !(1..=MAX_PAYLOAD).contains(&stream.bytes)
             && let Ok(backup) = StreamBackup::open(&stream.path).await
         {

@@ -13,6 +13,7 @@ use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
 use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::offline::is_mirror;
 use lifeboat_engine::backup::{BackupSpan, StreamBackup, find_misfits};
 use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
@@ -114,8 +115,8 @@ fn untestable(stream: &RestoredStream, upstream: &RestoredStream) -> Option<Stri
             "{name} is a counter stream, whose messages have no payload to recognize"
         ));
     }
-    let retention = stream.config.get("retention").and_then(Value::as_str);
-    if retention.is_some_and(|policy| policy != "limits") && !is_mirror(&stream.config) {
+    let config = StreamConfig::of(&stream.config);
+    if config.is_queue() && !config.is_mirror() {
         return Some(String::from(
             "its retention policy can delete new messages immediately",
         ));

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use super::check::{Check, CheckName, CheckResult};
 use crate::model::TestResult;
 use crate::probe::{NAME, OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_engine::jetstream::{Connection, Delivery, RequestError};
 
 /// JetStream's error codes for a consumer that is not allowed beside the existing ones: too many consumers, or
@@ -60,7 +61,7 @@ async fn try_use(
     })?;
     let sequence = message.publish(connection, stream).await?.sequence;
     let published = format!("published to {subject} as sequence {sequence}");
-    let is_queue = is_work_queue(config);
+    let is_queue = StreamConfig::of(config).is_work_queue();
     let (received, method) = match obstacle {
         None => (
             consume(connection, stream, sequence, is_queue).await,
@@ -97,12 +98,6 @@ async fn was_stored(
             .is_ok_and(|stored| stored.is_none_or(|stored| message.is(&stored)))
 }
 
-fn is_work_queue(config: &Map<String, Value>) -> bool {
-    config
-        .get("retention")
-        .is_some_and(|policy| policy == "workqueue")
-}
-
 /// Returns why the stream allows no further consumer, if it does not.
 async fn create_consumer(
     connection: &Connection,
@@ -114,7 +109,7 @@ async fn create_consumer(
         "durable_name": NAME,
         "ack_policy": "explicit",
         // Consumers of a work queue must start at its first message.
-        "deliver_policy": if is_work_queue(config) { "all" } else { "new" },
+        "deliver_policy": if StreamConfig::of(config).is_work_queue() { "all" } else { "new" },
     });
     // Filters apply to the stored subject, which differs from the published one if the stream transforms subjects.
     if config.get("subject_transform").is_none_or(Value::is_null) {

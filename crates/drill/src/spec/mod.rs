@@ -49,7 +49,7 @@ pub(crate) use stream::{
     StreamTable, change_consumer_fields, example_subject, import_prefixes, in_turn,
     resolve_streams, subjects_of,
 };
-pub(crate) use stream_config::{Config, FIELDS as CONFIG_FIELDS, Place, config_fields, fields_of};
+pub(crate) use stream_config::{Config, Place, config_fields, fields_of, is_stream_field};
 pub(crate) use values::{ServerVersion, Size, Time, Within};
 pub(crate) use workers::{Reaction, Workers};
 pub(crate) use workload::{Workload, WorkloadTable};

@@ -29,6 +29,7 @@ use crate::model::{Routing, StreamSource};
 use defined::{StreamDetails, adapt};
 use entry::NamedEntry;
 use lifeboat_archive::model::Retention;
+use lifeboat_archive::model::config::StreamConfig;
 use subjects::{MAX_KEYS, Subjects};
 
 /// A stream. Its messages come from the workload, from steps, or from other streams.
@@ -167,7 +168,7 @@ impl StreamTable {
             replicas: as_usize(expected_replicas.unwrap_or(replicas)),
             expected_replicas: expected_replicas.map(as_usize),
             retention: Retention::from_config(&config),
-            in_memory: config.get("storage") == Some(&json!("memory")),
+            in_memory: StreamConfig::of(&config).is_in_memory(),
             config,
             expect: StreamExpectation::default(),
             details,
@@ -203,8 +204,7 @@ impl StreamTable {
     }
 
     fn replicas(&self, cluster: &ClusterSpec, defined: &Map<String, Value>) -> Result<u64> {
-        let defined = defined.get("num_replicas").and_then(Value::as_u64);
-        let default = self.name.with(defined.unwrap_or(1).max(1));
+        let default = self.name.with(StreamConfig::of(defined).replicas());
         let replicas = self.replicas.as_ref().unwrap_or(&default);
         let count = replicas.in_range(1..=MAX_REPLICAS, "replicas")?;
         let nodes = cluster.largest_region();

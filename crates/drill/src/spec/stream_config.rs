@@ -6,52 +6,12 @@ use serde_json::{Map, Value};
 
 use super::at::{At, Result};
 use crate::model::StreamSource;
+use lifeboat_archive::model::config::{ConfigKind, FieldType};
 use lifeboat_archive::model::{Retention, SizeUnits, SubjectPattern, did_you_mean, parse_size};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;
 
-/// The known fields (`StreamConfig` in the server's `stream.go`). Unknown ones are passed on, because newer
-/// servers may know them, unless they look like a typo.
-pub(crate) const FIELDS: [&str; 37] = [
-    "allow_atomic",
-    "allow_batched",
-    "allow_direct",
-    "allow_msg_counter",
-    "allow_msg_schedules",
-    "allow_msg_ttl",
-    "allow_rollup_hdrs",
-    "compression",
-    "consumer_limits",
-    "deny_delete",
-    "deny_purge",
-    "description",
-    "discard",
-    "discard_new_per_subject",
-    "duplicate_window",
-    "first_seq",
-    "max_age",
-    "max_bytes",
-    "max_consumers",
-    "max_msg_size",
-    "max_msgs",
-    "max_msgs_per_subject",
-    "metadata",
-    "mirror",
-    "mirror_direct",
-    "name",
-    "num_replicas",
-    "persist_mode",
-    "placement",
-    "republish",
-    "retention",
-    "sealed",
-    "sources",
-    "storage",
-    "subject_delete_marker_ttl",
-    "subject_transform",
-    "subjects",
-];
 /// Fields that would change a message's stream or subject, by which the checkers identify it.
 const IDENTITY: [&str; 5] = ["name", "subjects", "mirror", "sources", "subject_transform"];
 /// Fields that have to stay the same during a drill.
@@ -64,16 +24,8 @@ const EVICTING: [&str; 5] = [
     "max_msgs_per_subject",
     "retention",
 ];
-/// Fields that the checkers interpret, and their values.
-const CHOICES: [(&str, &[&str]); 4] = [
-    ("compression", &["none", "s2"]),
-    ("discard", &["old", "new"]),
-    ("retention", &["limits", "interest", "workqueue"]),
-    ("storage", &["file", "memory"]),
-];
+
 const NUMBERS: [&str; 2] = ["max_msgs", "max_msgs_per_subject"];
-const SIZES: [&str; 2] = ["max_bytes", "max_msg_size"];
-const DURATIONS: [&str; 3] = ["duplicate_window", "max_age", "subject_delete_marker_ttl"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Place {
@@ -90,12 +42,23 @@ pub(crate) fn fields_of(config: &Config) -> Map<String, Value> {
     let fields = config.iter();
     fields
         .map(|(key, value)| {
-            let size = bytes_of(value).filter(|_| SIZES.contains(&key.as_str()));
-            let duration = nanoseconds_of(value).filter(|_| DURATIONS.contains(&key.as_str()));
-            let value = size.or(duration).map_or_else(|| value.clone(), Value::from);
+            let number = match type_of(key) {
+                Some(FieldType::Size) => bytes_of(value),
+                Some(FieldType::Period) => nanoseconds_of(value),
+                Some(_) | None => None,
+            };
+            let value = number.map_or_else(|| value.clone(), Value::from);
             ((**key).clone(), value)
         })
         .collect()
+}
+
+pub(crate) fn is_stream_field(name: &str) -> bool {
+    name == "name" || type_of(name).is_some()
+}
+
+fn type_of(name: &str) -> Option<FieldType> {
+    ConfigKind::Stream.field(name).map(|field| field.field_type)
 }
 
 /// Reads a limit in bytes, or with the units of `--set`.
@@ -147,8 +110,9 @@ fn check_field(key: &At<String>, place: Place) -> Result<()> {
     } else if place != Place::Stream && FIXED.contains(&name) {
         "it has to stay the same during a drill; set it in [[stream]]"
     } else {
-        let hint = did_you_mean(name, &FIELDS);
-        if FIELDS.contains(&name) || hint.is_empty() {
+        // Newer servers may know an unknown field, so only a likely typo is rejected.
+        let hint = did_you_mean(name, &ConfigKind::Stream.field_names());
+        if is_stream_field(name) || hint.is_empty() {
             return Ok(());
         }
         return Err(key.error(format!(
@@ -160,7 +124,8 @@ fn check_field(key: &At<String>, place: Place) -> Result<()> {
 
 fn check_value(key: &At<String>, value: &Value) -> Result<()> {
     let name = key.as_str();
-    if let Some((_, choices)) = CHOICES.iter().find(|(field, _)| *field == name) {
+    let field_type = type_of(name);
+    if let Some(FieldType::Text(choices @ [_, ..])) = field_type {
         let choice = value.as_str().unwrap_or_default();
         if choices.contains(&choice) {
             return Ok(());
@@ -175,11 +140,11 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
     if NUMBERS.contains(&name) && !value.is_i64() {
         return Err(key.error(format!("`{name}` is a number")));
     }
-    if SIZES.contains(&name) && bytes_of(value).is_none() {
+    if matches!(field_type, Some(FieldType::Size)) && bytes_of(value).is_none() {
         let message = format!("`{name}` is a number of bytes, or a size such as `64MiB`");
         return Err(key.error(message));
     }
-    if DURATIONS.contains(&name) && nanoseconds_of(value).is_none() {
+    if matches!(field_type, Some(FieldType::Period)) && nanoseconds_of(value).is_none() {
         let message = format!("`{name}` is a duration such as \"10s\", or a number of nanoseconds");
         return Err(key.error(message));
     }

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{create_stream, provoke_refusal};
+use lifeboat_archive::model::config::StreamConfig;
 
 /// Create a stream of the scenario with its consumers. It does not exist before this step, and the workload waits for it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -40,8 +41,7 @@ impl Action for CreateStream {
             let message = "its standby would keep the old messages: use `promote`";
             return Err(self.stream.error(message));
         }
-        let replicas = stream.config.get("num_replicas");
-        let replicas = replicas.and_then(serde_json::Value::as_u64);
+        let replicas = StreamConfig::of(&stream.config).stated_replicas();
         scope.set_replicas(&self.stream, replicas);
         Ok(())
     }

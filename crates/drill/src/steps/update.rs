@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::prelude::*;
 use crate::environment::{change_unavailable_stream, changed_fields};
 use crate::spec::{Config, Place, config_fields, fields_of, subjects_of};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_engine::jetstream::RequestError;
 
 /// An election takes up to nine seconds, and can fail.
@@ -69,8 +70,8 @@ impl Action for Update {
         if self.fails {
             return config_fields(&self.config, Place::Update).map(drop);
         }
-        if let Some(replicas) = fields_of(&self.config).get("num_replicas") {
-            scope.set_replicas(&self.stream, replicas.as_u64());
+        if let Some(replicas) = StreamConfig::of(&fields_of(&self.config)).stated_replicas() {
+            scope.set_replicas(&self.stream, Some(replicas));
         }
         scope.change_config(&self.stream, &self.config, Place::Update)
     }

@@ -9,6 +9,7 @@ use super::prelude::*;
 use crate::environment::{check_complete, is_complete, leader_state, read_replica_reports};
 use crate::history::Shortfall;
 use crate::spec::{MAX_REPLICAS, StreamSpec};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{Retention, count};
 
 /// Wait until a stream and its durable consumers have complete replicas, and its standby the same messages
@@ -117,7 +118,7 @@ async fn probe_declared(
         return seen;
     }
     let config = current_config(context, &spec.name).await;
-    match config.as_ref().map(replicas_of) {
+    match config.as_ref().map(count_replicas) {
         Ok(configured) if configured != replicas => is_complete(context, spec, configured).await,
         Ok(_) | Err(_) => seen,
     }
@@ -132,7 +133,7 @@ async fn probe_undeclared(
     let complete = async {
         let config = current_config(context, stream).await?;
         let evicts_messages = Retention::from_config(&config).removes_messages();
-        let replicas = wanted.unwrap_or_else(|| replicas_of(&config));
+        let replicas = wanted.unwrap_or_else(|| count_replicas(&config));
         check_complete(context.cluster(), stream, evicts_messages, replicas).await
     };
     complete.await.map_or_else(Probe::Pending, Probe::Ready)
@@ -152,9 +153,6 @@ async fn current_config(
     Ok(config.as_object().cloned().unwrap_or_default())
 }
 
-fn replicas_of(config: &Map<String, Value>) -> usize {
-    let replicas = config.get("num_replicas").and_then(Value::as_u64);
-    replicas
-        .and_then(|replicas| usize::try_from(replicas).ok())
-        .unwrap_or(1)
+fn count_replicas(config: &Map<String, Value>) -> usize {
+    usize::try_from(StreamConfig::of(config).replicas()).unwrap_or(usize::MAX)
 }

@@ -4,6 +4,7 @@ use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
 use crate::copies::skipped_messages;
 use crate::jetstream::ConsumerInfo;
+use lifeboat_archive::model::config::{ConsumerConfig, RetentionPolicy};
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     for name in &stream.unresponsive_consumers {
@@ -18,16 +19,13 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     let last = stream.info.as_ref().map_or(0, |info| info.state.last_seq);
     for (consumer, position) in stream.consumers_ahead() {
         let harm = skipped_messages(position, last).unwrap_or_default();
-        let remedy = match stream
-            .info
-            .as_ref()
-            .and_then(|info| info.config["retention"].as_str())
-        {
-            Some("workqueue") => String::from("delete the consumer and create it again"),
-            Some("interest") => String::from(
+        let retention = stream.info.as_ref().map(|info| info.settings().retention());
+        let remedy = match retention.unwrap_or_default() {
+            RetentionPolicy::WorkQueue => String::from("delete the consumer and create it again"),
+            RetentionPolicy::Interest => String::from(
                 "create another consumer before you delete it, because the stream drops the jobs that none waits for",
             ),
-            Some(_) | None => format!(
+            RetentionPolicy::Limits => format!(
                 "delete the consumer and create it again at the first message that was published since the stream went back, or if there is none, with opt_start_seq {}",
                 last.min(consumer.ack_floor.stream) + 1
             ),
@@ -79,9 +77,10 @@ fn check_replicas(stream: &StreamFacts, consumer: &ConsumerInfo) -> Option<Findi
 
 /// Whether it has only one replica: by its configuration, or because its Raft group has no other member.
 fn is_single(stream: &StreamFacts, consumer: &ConsumerInfo) -> bool {
-    let configured = consumer.config.get("num_replicas");
-    let configured = configured.and_then(serde_json::Value::as_u64).unwrap_or(0);
+    let configured = ConsumerConfig::of(&consumer.config).stated_replicas();
     let group = consumer.cluster.as_ref();
     let is_alone = group.is_none_or(|group| group.replicas.is_empty());
-    configured == 1 || stream.replicas() == Some(1) || (is_alone && !stream.followers().is_empty())
+    configured == Some(1)
+        || stream.replicas() == Some(1)
+        || (is_alone && !stream.followers().is_empty())
 }

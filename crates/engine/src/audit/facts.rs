@@ -108,14 +108,13 @@ impl Facts {
 impl StreamFacts {
     /// Returns the configured number of replicas. `None` without a response.
     pub fn replicas(&self) -> Option<u64> {
-        let replicas = self.info.as_ref()?.config["num_replicas"].as_u64();
-        Some(replicas.unwrap_or(1).max(1))
+        Some(self.info.as_ref()?.settings().replicas())
     }
 
     /// Whether the stream uses memory storage.
     pub fn is_in_memory(&self) -> bool {
         let info = self.info.as_ref();
-        info.is_some_and(|info| info.config["storage"] == "memory")
+        info.is_some_and(|info| info.settings().is_in_memory())
     }
 
     /// Whether the stream responds and has no Raft group.

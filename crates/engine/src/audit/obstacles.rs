@@ -6,7 +6,8 @@ use super::finding::Severity;
 use super::text::{names, size};
 use crate::copies::StreamKey;
 use crate::jetstream::AccountTotals;
-use crate::survey::{Health, Room, SeenStream, Store, Survey};
+use crate::survey::{Health, Room, SeenStream, Survey};
+use lifeboat_archive::model::config::Storage;
 
 /// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.
 const ALMOST_FULL: u128 = 90;
@@ -82,15 +83,15 @@ impl Obstacle {
         };
         match self {
             Self::ServerLimit { node, room } => match room.store {
-                Store::File => at_limit(node, room, "max_file_store"),
-                Store::Memory => at_limit(node, room, "max_memory_store"),
+                Storage::File => at_limit(node, room, "max_file_store"),
+                Storage::Memory => at_limit(node, room, "max_memory_store"),
             },
             Self::AccountLimit { id: None, room } => {
-                at_limit("the account", room, room.store.key())
+                at_limit("the account", room, room.store.usage_key())
             }
             Self::AccountLimit { id: Some(id), room } => {
                 let name = survey.accounts.get(id).unwrap_or(id);
-                at_limit(&format!("account {name}"), room, room.store.key())
+                at_limit(&format!("account {name}"), room, room.store.usage_key())
             }
             Self::WriteError { node, error, .. } => {
                 format!("{node} can't write to its disk ({error})")
@@ -122,8 +123,8 @@ pub(super) fn find_account_limit(totals: &AccountTotals) -> Option<Obstacle> {
         limit: limit.try_into().unwrap_or(0),
     };
     let rooms = [
-        room(Store::File, usage.storage, usage.limits.max_storage),
-        room(Store::Memory, usage.memory, usage.limits.max_memory),
+        room(Storage::File, usage.storage, usage.limits.max_storage),
+        room(Storage::Memory, usage.memory, usage.limits.max_memory),
     ];
     let room = rooms
         .into_iter()

@@ -76,7 +76,7 @@ pub(crate) async fn count_surplus(
     };
     let (mut matching, mut total) = (0_u64, 0);
     let mut has_all = true;
-    for filter in filters_of(&mirror.config["mirror"]) {
+    for filter in mirror.settings().mirror().into_iter().flat_map(filters_of) {
         let (own, messages) = match upstream.count_messages(name, filter).await {
             Ok(Some(counted)) => counted,
             Err(error) if !error.is_stream_not_found() => return Err(error),

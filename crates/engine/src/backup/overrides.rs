@@ -7,7 +7,9 @@ use serde_json::{Map, Value};
 use super::error::{BackupError, Result};
 use super::restore_marker::remove_marker;
 use super::subject_guard::restore_subjects;
-use crate::jetstream::config_fields::{STREAM_FIELDS, intended_field};
+
+use lifeboat_archive::model::RetentionPolicy;
+use lifeboat_archive::model::config::{ConfigKind, StreamConfig};
 use lifeboat_archive::model::did_you_mean;
 
 /// Changes to the configuration of a restored stream.
@@ -75,11 +77,12 @@ pub fn parse_setting(text: &str) -> Result<(String, Value), String> {
     if field == "name" {
         return Err(String::from("use --rename to rename the stream"));
     }
-    if let Some((_, field_type)) = STREAM_FIELDS.iter().find(|(name, _)| *name == field) {
-        return Ok((field.to_owned(), field_type.parse(value)?));
+    if let Some(known) = ConfigKind::Stream.field(field) {
+        return Ok((field.to_owned(), known.field_type.parse(value)?));
     }
-    let similar = intended_field(field, &STREAM_FIELDS).unwrap_or(field);
-    let names = STREAM_FIELDS.map(|(name, _)| name);
+    let intended = ConfigKind::Stream.intended_field(field);
+    let similar = intended.map_or(field, |intended| intended.name);
+    let names = ConfigKind::Stream.field_names();
     Err(format!(
         "stream configurations have no field {field}{}",
         did_you_mean(similar, &names)
@@ -170,15 +173,14 @@ fn retention_obstacle(
     original: &Map<String, Value>,
     config: &Map<String, Value>,
 ) -> Option<String> {
-    let [before, after] =
-        [original, config].map(|config| config.get("retention").and_then(Value::as_str));
-    let remedy = match (before, after?) {
+    let [before, after] = [original, config].map(|config| StreamConfig::of(config).retention());
+    let remedy = match (before, after) {
         _ if before == after => return None,
-        (_, "limits") => return None,
-        (_, "workqueue") => {
+        (_, RetentionPolicy::Limits) => return None,
+        (_, RetentionPolicy::WorkQueue) => {
             "restore it with its own retention, and create a work queue that sources it"
         }
-        (Some("workqueue"), _) => {
+        (RetentionPolicy::WorkQueue, _) => {
             "use --set retention=limits instead, and change it after the restore"
         }
         _ => "change it after the restore",

@@ -49,12 +49,17 @@ pub(super) struct Reservation {
 impl Reservation {
     /// Returns `None` for a stream without `max_bytes`.
     pub(super) fn of(connection: &Connection, plan: &RestorePlan) -> Option<Self> {
-        let max_bytes = reservation_of(plan.config.get("max_bytes"));
+        let max_bytes = reservation_of(plan.settings());
         (max_bytes > 0).then(|| Self {
             connection: connection.clone(),
             stream: plan.stream.clone(),
             max_bytes,
-            discard: Value::from(plan.text("discard").unwrap_or("old")),
+            discard: Value::from(
+                plan.config
+                    .get("discard")
+                    .and_then(Value::as_str)
+                    .unwrap_or("old"),
+            ),
             requires_max_bytes: plan.upload.requires_max_bytes,
         })
     }

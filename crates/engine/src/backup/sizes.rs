@@ -28,7 +28,7 @@ pub(super) async fn learn_from_archive(
         return Ok(());
     }
     let live = scan.live.clone();
-    let is_in_memory = info.config["storage"] == "memory";
+    let is_in_memory = info.settings().is_in_memory();
     let mut sizes = KnownSizes {
         messages: live.len(),
         last_sequence: scan.last_sequence,

@@ -17,6 +17,7 @@ use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
 use crate::jetstream::{Connection, RequestError};
 use lifeboat_archive::model::PLACEHOLDER_PREFIX;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// The metadata key for the withdrawn subjects of a stream.
 const KEY: &str = "lifeboat-replacing";
@@ -88,14 +89,14 @@ impl<'a> SubjectGuard<'a> {
             "name": name,
             "description": format!("rejects messages while lifeboat replaces {stream}"),
             "subjects": subjects,
-            "storage": config["storage"],
+            "storage": StreamConfig::of(&config).storage().name(),
             "max_bytes": 1,
             "discard": "new",
         });
         guard.has_placeholder = true;
         let mut created = connection.create_stream(&name, &placeholder).await;
         if (created.as_ref()).is_err_and(|error| error.err_code() == Some(NO_TIER)) {
-            placeholder["num_replicas"] = config["num_replicas"].clone();
+            placeholder["num_replicas"] = json!(StreamConfig::of(&config).replicas());
             created = connection.create_stream(&name, &placeholder).await;
         }
         let error = match created {

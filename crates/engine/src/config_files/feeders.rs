@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{SubjectPattern, filter_subjects};
 
 /// The subjects of streams, each with the name of its stream, by their tokens before the first wildcard.
@@ -20,18 +21,9 @@ fn literal_prefix(subject: &str) -> String {
 
 impl Feeders {
     pub(super) fn add(&mut self, name: &str, stream: &Map<String, Value>) {
-        let is_set = |field| match stream.get(field) {
-            Some(Value::Array(items)) => !items.is_empty(),
-            other => other.is_some_and(Value::is_object),
-        };
-        let subjects = stream.get("subjects").and_then(Value::as_array);
-        let mut subjects: Vec<_> =
-            (subjects.into_iter().flatten().filter_map(Value::as_str)).collect();
-        // These streams store other subjects than they listen to.
-        if ["mirror", "sources", "subject_transform"]
-            .into_iter()
-            .any(is_set)
-        {
+        let config = StreamConfig::of(stream);
+        let mut subjects = Vec::from_iter(config.subjects());
+        if config.stores_other_subjects() {
             subjects = vec![">"];
         } else if subjects.is_empty() {
             subjects.push(name);

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
-use crate::jetstream::config_fields::{CONSUMER_FIELDS, STREAM_FIELDS, intended_field};
+
 use lifeboat_archive::model::config::ConfigKind;
 use lifeboat_archive::model::did_you_mean;
 
@@ -18,10 +18,6 @@ pub(super) fn convert_fields(
     kind: ConfigKind,
     config: &mut Map<String, Value>,
 ) -> Result<Vec<String>> {
-    let fields = match kind {
-        ConfigKind::Stream => &STREAM_FIELDS[..],
-        ConfigKind::Consumer => &CONSUMER_FIELDS[..],
-    };
     let mut notes = Vec::new();
     for (field, value) in config.iter_mut().filter(|(field, _)| *field != "name") {
         convert_whole_numbers(value);
@@ -31,20 +27,22 @@ pub(super) fn convert_fields(
             reason,
         };
         let mut note = |text| notes.push(format!("{}: {field}: {text}", path.display()));
-        if let Some((_, field_type)) = fields.iter().find(|(name, _)| name == field) {
-            let converted = field_type.convert(value).map_err(invalid)?;
+        if let Some(known) = kind.field(field) {
+            let converted = known.field_type.convert(value).map_err(invalid)?;
             if converted != *value {
                 note(format!(
                     "read {value} as {converted}; the nats CLI accepts only numbers here"
                 ));
                 *value = converted;
             }
-        } else if let Some(intended) = intended_field(field, fields) {
-            return Err(invalid(format!("unknown field; rename it to {intended}")));
+        } else if let Some(intended) = kind.intended_field(field) {
+            return Err(invalid(format!(
+                "unknown field; rename it to {}",
+                intended.name
+            )));
         } else {
             // A newer server may know the field.
-            let names: Vec<_> = fields.iter().map(|(name, _)| *name).collect();
-            let hint = did_you_mean(field, &names);
+            let hint = did_you_mean(field, &kind.field_names());
             note(format!(
                 "unknown field, which servers before 2.12 ignore{hint}"
             ));
@@ -75,13 +73,13 @@ pub(super) fn convert_whole_numbers(value: &mut Value) {
 /// # Errors
 /// Why the value is invalid, or which field was probably meant. Other unknown fields are kept: a newer server may know them.
 pub fn consumer_field(field: &str, value: &Value) -> Result<Value, String> {
-    if let Some((_, field_type)) = CONSUMER_FIELDS.iter().find(|(name, _)| *name == field) {
-        return field_type.convert(value);
+    if let Some(known) = ConfigKind::Consumer.field(field) {
+        return known.field_type.convert(value);
     }
-    if let Some(intended) = intended_field(field, &CONSUMER_FIELDS) {
-        return Err(format!("unknown field; rename it to {intended}"));
+    if let Some(intended) = ConfigKind::Consumer.intended_field(field) {
+        return Err(format!("unknown field; rename it to {}", intended.name));
     }
-    match did_you_mean(field, &CONSUMER_FIELDS.map(|(name, _)| name)) {
+    match did_you_mean(field, &ConfigKind::Consumer.field_names()) {
         hint if hint.is_empty() => Ok(value.clone()),
         hint => Err(format!("unknown field{hint}")),
     }

@@ -8,7 +8,8 @@ use serde_json::{Map, Value, json};
 use super::error::Result;
 use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid, valid_name};
-use crate::jetstream::config_fields::{CONSUMER_FIELDS, FieldType, STREAM_FIELDS, intended_field};
+
+use lifeboat_archive::model::config::{ConfigKind, FieldType, mirror_mut, sources_mut};
 use lifeboat_archive::model::did_you_mean;
 
 type Config = Map<String, Value>;
@@ -141,7 +142,7 @@ impl Resource<'_> {
     }
 
     /// Converts all fields except the `own` ones.
-    fn fields(&self, known: &[(&'static str, FieldType)], own: &[&str]) -> Result<Config> {
+    fn fields(&self, kind: ConfigKind, own: &[&str]) -> Result<Config> {
         let mut config = Config::new();
         for (key, value) in &self.spec {
             let key = key.as_str();
@@ -149,25 +150,25 @@ impl Resource<'_> {
                 continue;
             }
             let renamed = RENAMED.iter().find(|(old, _)| *old == key);
-            let field = intended_field(renamed.map_or(key, |(_, new)| new), known);
-            let Some((field, field_type)) = known.iter().find(|(name, _)| Some(*name) == field)
-            else {
-                let names = known
+            let Some(field) = kind.intended_field(renamed.map_or(key, |(_, new)| new)) else {
+                let names = kind
+                    .fields()
                     .iter()
-                    .map(|(name, _)| camel_case(name.trim_start_matches("num_")));
+                    .map(|field| camel_case(field.name.trim_start_matches("num_")));
                 let names: Vec<_> = names.collect();
                 let reason = format!("unknown field{}", did_you_mean(key, &names));
                 return Err(self.error(key, &reason));
             };
-            let value = nested(field, value).and_then(|value| field_type.convert(&value));
+            let value =
+                nested(field.name, value).and_then(|value| field.field_type.convert(&value));
             let value = value.map_err(|reason| self.error(key, &reason))?;
-            config.insert((*field).to_owned(), value);
+            config.insert(field.name.to_owned(), value);
         }
         Ok(config)
     }
 
     fn stream(&self) -> Result<ConfigFile> {
-        let mut config = self.fields(&STREAM_FIELDS, &["name"])?;
+        let mut config = self.fields(ConfigKind::Stream, &["name"])?;
         if config.get("discard_new_per_subject") == Some(&json!(true)) {
             config.insert(String::from("discard"), json!("new"));
         }
@@ -176,7 +177,7 @@ impl Resource<'_> {
     }
 
     fn consumer(&self) -> Result<ConfigFile> {
-        let mut config = self.fields(&CONSUMER_FIELDS, &[])?;
+        let mut config = self.fields(ConfigKind::Consumer, &[])?;
         let defaults = json!({ "deliver_policy": "all", "ack_policy": "none", "ack_wait": 1 });
         add_defaults(&mut config, defaults);
         // Servers do this, whatever the request says.
@@ -201,7 +202,7 @@ impl Resource<'_> {
 
     /// The fields that both kinds of buckets have, as clients set them (ADR-8, ADR-20).
     fn bucket(&self) -> Result<Config> {
-        let mut config = self.fields(&STREAM_FIELDS, &["bucket", "compression", "history"])?;
+        let mut config = self.fields(ConfigKind::Stream, &["bucket", "compression", "history"])?;
         if self.spec.get("compression") == Some(&json!(true)) {
             config.insert(String::from("compression"), json!("s2"));
         }
@@ -226,8 +227,7 @@ impl Resource<'_> {
             defaults["allow_msg_ttl"] = json!(true);
         }
         let keys = format!("$KV.{bucket}.>");
-        let sources = config.get_mut("sources").and_then(Value::as_array_mut);
-        for source in sources.into_iter().flatten() {
+        for source in sources_mut(&mut config) {
             // A source with its own transforms names a stream, not a bucket.
             if source.get("subject_transforms").is_none() {
                 let other = name_bucket_stream(source);
@@ -235,7 +235,7 @@ impl Resource<'_> {
                 source["subject_transforms"] = json!([transform]);
             }
         }
-        match config.get_mut("mirror") {
+        match mirror_mut(&mut config) {
             Some(mirror) => {
                 name_bucket_stream(mirror);
                 defaults["mirror_direct"] = json!(true);

@@ -175,7 +175,7 @@ impl Planner<'_> {
         };
         if let Some(live) = live {
             let changes = differences(step.config_kind(), saved, &live);
-            step.config = config_to_update(saved, &live);
+            step.config = config_to_update(step.config_kind(), saved, &live);
             step.action = if changes.is_empty() {
                 Action::Unchanged
             } else {

@@ -122,10 +122,10 @@ async fn find_renumbering(
     let earlier: Vec<_> = saved.into_iter().flat_map(upstreams).collect();
     let info = connection.leader_info(&step.stream).await?;
     let connection = connection.guarded(&info).await;
-    let names = info.config["sources"]
-        .as_array()
-        .into_iter()
-        .flatten()
+    let names = info
+        .settings()
+        .sources()
+        .iter()
         .filter_map(|one| one["name"].as_str());
     let added: Vec<_> = names.filter(|name| !earlier.contains(name)).collect();
     let origin_at = async |sequence| {
@@ -172,9 +172,9 @@ async fn plan_consumer(
     let info = connection.leader_info(stream).await?;
     let mut config = config_to_create(saved);
     // The consumers of a work queue always start with its first message. It has only those that were not acknowledged.
-    if info.config["retention"] != "workqueue" {
+    if !info.settings().is_work_queue() {
         // A promoted mirror can lack the last messages. New ones then have their sequences. Other mirrors get them later.
-        let after = if info.config["mirror"].is_null() {
+        let after = if !info.settings().is_mirror() {
             position.min(info.state.last_seq)
         } else {
             position

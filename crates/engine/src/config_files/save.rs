@@ -250,7 +250,7 @@ impl SaveSummary {
         progress: &Arc<dyn Progress>,
     ) -> Result<()> {
         let name = stream.name();
-        if stream.config["storage"] == "memory" {
+        if stream.settings().is_in_memory() {
             self.missing.push(format!(
                 "the messages of stream {name} are not saved: it uses memory storage"
             ));

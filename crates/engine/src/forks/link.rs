@@ -136,7 +136,8 @@ impl<'a> Link<'a> {
             copy.info.mirror.is_some(),
         );
         let first = if duty.covers_oldest { 1 } else { own.first_seq };
-        let is_drained = own.messages < own.last_seq && (own.messages == 0 || copy.info.is_queue());
+        let is_drained =
+            own.messages < own.last_seq && (own.messages == 0 || copy.info.settings().is_queue());
         Self {
             search: match is_mirror {
                 true => search_in([other, own], [first, own.last_seq]),

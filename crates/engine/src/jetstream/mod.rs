@@ -9,7 +9,7 @@ mod cache;
 mod calls;
 mod command_line;
 mod config_check;
-pub(crate) mod config_fields;
+
 mod connection;
 mod consumer;
 mod context;

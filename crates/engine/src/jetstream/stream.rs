@@ -10,6 +10,7 @@ use time::OffsetDateTime;
 
 use super::connection::Connection;
 use super::error::Result;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// JetStream's error number for a request with a body where none is expected.
 const UNEXPECTED_BODY: u32 = 10003;
@@ -181,19 +182,20 @@ impl StreamInfo {
             .is_none_or(ClusterInfo::is_from_leader)
     }
 
-    /// Whether it is a work queue or an interest stream, which remove what their consumers have acknowledged.
-    pub(crate) fn is_queue(&self) -> bool {
-        (self.config["retention"].as_str()).is_some_and(|policy| policy != "limits")
+    pub(crate) fn settings(&self) -> StreamConfig<'_> {
+        StreamConfig::of(&self.config)
     }
 
     /// Whether the stream has the messages of another one at the same sequences, for all subjects.
     pub fn is_full_mirror(&self) -> bool {
-        let mirror = &self.config["mirror"];
+        let Some(mirror) = self.settings().mirror() else {
+            return false;
+        };
         let is_filtered = mirror["filter_subject"]
             .as_str()
             .is_some_and(|filter| !filter.is_empty())
             || mirror["subject_transforms"].is_array();
-        mirror.is_object() && !is_filtered
+        !is_filtered
     }
 
     /// Returns the streams that this one copies.

@@ -20,6 +20,6 @@ pub(crate) use placement::Placement;
 pub(crate) use resolver::{Resolver, UNLISTED_JWTS};
 pub use roll_call::Quorum;
 pub(crate) use roll_call::{RollCall, is_same_node};
-pub(crate) use room::{Room, Store};
+pub(crate) use room::Room;
 pub(crate) use server::Server;
 pub(crate) use streams::{Replica, SeenStream, Survey, unique_names};

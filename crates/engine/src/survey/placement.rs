@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::roll_call::RollCall;
 use super::server::Server;
 use super::streams::SeenStream;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// The tag of servers that get no streams.
 const NO_STREAMS: &str = "!jetstream";
@@ -26,6 +27,7 @@ pub(crate) struct Placement {
 
 impl Placement {
     pub(crate) fn new(config: &Value, bytes: u64) -> Self {
+        let settings = StreamConfig::of(config);
         let placement = &config["placement"];
         Self {
             cluster: placement["cluster"]
@@ -33,11 +35,9 @@ impl Placement {
                 .filter(|name| !name.is_empty())
                 .map(str::to_owned),
             tags: Vec::deserialize(&placement["tags"]).unwrap_or_default(),
-            replicas: usize::deserialize(&config["num_replicas"])
-                .unwrap_or(1)
-                .max(1),
-            is_in_memory: config["storage"] == "memory",
-            bytes: bytes.max(config["max_bytes"].as_u64().unwrap_or(0)),
+            replicas: usize::try_from(settings.replicas()).unwrap_or(usize::MAX),
+            is_in_memory: settings.is_in_memory(),
+            bytes: bytes.max(settings.max_bytes().unwrap_or(0)),
         }
     }
 

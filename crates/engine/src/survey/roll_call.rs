@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize as _, Serialize};
 use serde_json::json;
 
-use super::room::{Room, Store};
+use super::room::Room;
 use super::server::Server;
 use crate::jetstream::{Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ};
+use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::{Origin, count};
 use lifeboat_archive::offline::short_hash;
 
@@ -278,7 +279,7 @@ impl RollCall {
 
     /// Each server reports the usage of the whole system, a little late.
     pub(crate) fn rooms_of_account<'a>(&'a self, id: &'a str) -> impl Iterator<Item = Room> {
-        Store::ALL.into_iter().filter_map(move |store| {
+        Storage::ALL.into_iter().filter_map(move |store| {
             let rooms = self
                 .servers
                 .values()

@@ -2,27 +2,11 @@
 
 use serde_json::Value;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Store {
-    File,
-    Memory,
-}
-
-impl Store {
-    pub(super) const ALL: [Self; 2] = [Self::File, Self::Memory];
-
-    /// Returns its name in the reports of servers.
-    pub(crate) fn key(self) -> &'static str {
-        match self {
-            Self::File => "storage",
-            Self::Memory => "memory",
-        }
-    }
-}
+use lifeboat_archive::model::config::Storage;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Room {
-    pub(crate) store: Store,
+    pub(crate) store: Storage,
     pub(crate) used: u64,
     /// Zero if it is not reported.
     pub(crate) limit: u64,
@@ -30,11 +14,11 @@ pub(crate) struct Room {
 
 impl Room {
     /// Reads an entry of `account_details`, in which `reserved_storage` is the limit. An account with tiers has zero there.
-    pub(super) fn of_account(details: &Value, store: Store) -> Self {
+    pub(super) fn of_account(details: &Value, store: Storage) -> Self {
         Self {
             store,
-            used: details[store.key()].as_u64().unwrap_or(0),
-            limit: details[format!("reserved_{}", store.key())]
+            used: details[store.usage_key()].as_u64().unwrap_or(0),
+            limit: details[format!("reserved_{}", store.usage_key())]
                 .as_u64()
                 .unwrap_or(0),
         }

@@ -7,8 +7,9 @@ use semver::Version;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::room::{Room, Store};
+use super::room::Room;
 use crate::jetstream::sync_delay;
+use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::parse_time_ns;
 
 /// A server that has responded.
@@ -43,7 +44,7 @@ impl Server {
             .unwrap_or_default();
         for account in accounts.as_array().into_iter().flatten() {
             let id = account["id"].as_str()?.to_owned();
-            let rooms = Store::ALL.map(|store| Room::of_account(account, store));
+            let rooms = Storage::ALL.map(|store| Room::of_account(account, store));
             server.account_rooms.insert(id.clone(), rooms);
             server
                 .accounts
@@ -85,8 +86,8 @@ impl Server {
     }
 
     pub(crate) fn rooms(&self) -> [Room; 2] {
-        Store::ALL.map(|store| {
-            let [used, _, limit] = self.usage(store.key());
+        Storage::ALL.map(|store| {
+            let [used, _, limit] = self.usage(store.usage_key());
             Room { store, used, limit }
         })
     }

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
 use super::roll_call::{Quorum, RollCall, peer_name};
-use super::room::Store;
+
 use super::server::Server;
 use crate::copies::StreamKey;
 use crate::jetstream::{
@@ -20,6 +20,7 @@ use crate::jetstream::{
     StreamInfo,
 };
 use lifeboat_archive::is_valid_name;
+use lifeboat_archive::model::config::{ConsumerConfig, Storage};
 use lifeboat_archive::model::parse_time_ns;
 
 const PARALLEL_ACCOUNTS: usize = 8;
@@ -128,11 +129,8 @@ impl SeenStream {
         self.info.config.as_object()
     }
 
-    pub(crate) fn store(&self) -> Store {
-        match self.info.config["storage"] == "memory" {
-            true => Store::Memory,
-            false => Store::File,
-        }
+    pub(crate) fn store(&self) -> Storage {
+        self.info.settings().storage()
     }
 
     /// Returns the servers whose replicas have had a message.
@@ -149,7 +147,7 @@ impl SeenStream {
         self.consumers
             .values()
             .flatten()
-            .filter(|consumer| consumer.config.get("num_replicas") == Some(&json!(1)))
+            .filter(|consumer| ConsumerConfig::of(&consumer.config).stated_replicas() == Some(1))
     }
 
     /// Whether it has not heard from an upstream since its election.

@@ -156,7 +156,7 @@ impl Pair<'_> {
         upstream: &StreamInfo,
         position: Option<u64>,
     ) -> jetstream::Result<Option<String>> {
-        let Some(position) = position.filter(|_| upstream.is_queue()) else {
+        let Some(position) = position.filter(|_| upstream.settings().is_queue()) else {
             return Ok(None);
         };
         let listing = self.upstream_login.list_consumers(upstream.name());
@@ -235,10 +235,7 @@ impl Pair<'_> {
             Some(fork) => Outcome::Harm(format!(
                 "stream {label}: {}; back it up, delete it, and create it again{}",
                 fork.describe(self.name.name),
-                recreation_warning(
-                    info.config["retention"].as_str(),
-                    upstream.config["retention"].as_str()
-                )
+                recreation_warning(info.settings().retention(), upstream.settings().retention())
             )),
             None if link.is_complete() => Outcome::Fits,
             None => Outcome::Sampled,

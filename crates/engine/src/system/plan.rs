@@ -21,6 +21,7 @@ use crate::backup::{
     plan_account_offline,
 };
 use crate::survey::{Health, RollCall, Survey, SystemConnection};
+use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
@@ -236,14 +237,17 @@ impl SystemPlan {
 
     /// The plan of each account counts on the same free space.
     fn check_storage(&mut self, call: &RollCall) {
-        for (storage, limit) in [("file", "storage"), ("memory", "memory")] {
+        for storage in Storage::ALL {
             let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
             let new = streams
-                .filter(|one| one.action == Action::Create && one.text("storage") == Some(storage));
+                .filter(|one| one.action == Action::Create && one.settings().storage() == storage);
             let needed = new
                 .map(|one| one.bytes.saturating_mul(one.replicas()))
                 .fold(0, u64::saturating_add);
-            let free = call.servers.values().map(|one| one.usage(limit));
+            let free = call
+                .servers
+                .values()
+                .map(|one| one.usage(storage.usage_key()));
             let free = free
                 .map(|[used, _, limit]| limit.saturating_sub(used))
                 .fold(0, u64::saturating_add);

@@ -8,7 +8,8 @@ use super::plan::Problem;
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use crate::audit::Obstacle;
-use crate::survey::{SeenStream, Store};
+use crate::survey::SeenStream;
+use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::count;
 
 pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
@@ -83,7 +84,7 @@ fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
             .flat_map(SeenStream::holders)
             .cloned()
             .collect(),
-        is_in_memory: seen.is_some_and(|seen| seen.store() == Store::Memory),
+        is_in_memory: seen.is_some_and(|seen| seen.store() == Storage::Memory),
         group,
         has_single_consumer: seen.is_some_and(|seen| seen.single_consumers().next().is_some()),
         lacks_servers: finding.new_nodes.is_some(),

@@ -29,7 +29,8 @@ use super::stream::Stream;
 use crate::audit::Difference;
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, placeholder_of, withdrawn_subjects};
 use crate::copies::StreamKey;
-use crate::survey::{Placement, Quorum, SeenStream, Store};
+use crate::survey::{Placement, Quorum, SeenStream};
+use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
@@ -188,7 +189,7 @@ impl Stream<'_> {
             .filter(|node| worst == Difference::Diverged || differences.contains(&(worst, node)));
         // A leader that is cut off, or was not there before, can merely be late.
         let was_seen = self.situation.first.streams.contains_key(self.key);
-        if !was_seen || !self.undecided.is_empty() || seen.store() == Store::Memory {
+        if !was_seen || !self.undecided.is_empty() || seen.store() == Storage::Memory {
             return Some(Finding::new(Unknown, detail).needing(Need::Time, [node]));
         }
         let basis = if led.last_seq == 0 {

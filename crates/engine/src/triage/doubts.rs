@@ -7,7 +7,8 @@ use super::result::Condition;
 use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, facts_of};
 use crate::copies::skipped_messages;
-use crate::survey::{Health, SeenStream, Store};
+use crate::survey::{Health, SeenStream};
+use lifeboat_archive::model::config::Storage;
 
 impl Stream<'_> {
     pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Finding> {
@@ -47,7 +48,7 @@ impl Stream<'_> {
         let remedy = match first.kind {
             AbsenceKind::PositionGone => "",
             // It has removed the jobs that are done, and a work queue accepts no position.
-            AbsenceKind::ConsumerGone if seen.info.is_queue() => "; create it again",
+            AbsenceKind::ConsumerGone if seen.info.settings().is_queue() => "; create it again",
             AbsenceKind::ConsumerGone => {
                 "; create it again from its definition, starting after the ack floor that `lifeboat info` shows for the backup"
             }
@@ -109,7 +110,7 @@ impl Stream<'_> {
 
     /// A lost stream begins at sequence 1 again, on a server that was restarted or has inherited it.
     fn may_have_begun_again(self, seen: &SeenStream) -> bool {
-        let is_fragile = seen.peers.len() == 1 || seen.store() == Store::Memory;
+        let is_fragile = seen.peers.len() == 1 || seen.store() == Storage::Memory;
         let is_inherited = seen.info.state.last_seq == 0
             && seen.peers.len() == 1
             && !self.situation.call().members.is_empty();

@@ -15,6 +15,8 @@ use crate::copies::{
 };
 use crate::jetstream::reader_of;
 use crate::survey::SeenStream;
+use lifeboat_archive::model::RetentionPolicy;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{is_mirror, short_hash};
 
@@ -38,11 +40,14 @@ impl Stream<'_> {
     /// Returns what has to follow the advice to delete this copy.
     fn deletion_warning(self) -> String {
         let retention = |key: &StreamKey| {
-            (self.situation.last.streams.get(key))?.info.config["retention"].as_str()
+            let seen = self.situation.last.streams.get(key);
+            seen.map_or(RetentionPolicy::Limits, |seen| {
+                seen.info.settings().retention()
+            })
         };
         let mut upstreams = (self.situation.upstreams(self.key)).map(|(_, key)| retention(&key));
-        let interest = upstreams.find(|one| *one == Some("interest"));
-        recreation_warning(retention(self.key), interest.flatten())
+        let interest = upstreams.find(|policy| *policy == RetentionPolicy::Interest);
+        recreation_warning(retention(self.key), interest.unwrap_or_default())
     }
 
     pub(super) fn find_broken_link(self) -> Option<String> {
@@ -192,7 +197,7 @@ impl Stream<'_> {
             if !is_mirror(config) {
                 return Some(Finding::new(Unknown, format!(
                     "{loss}; to keep the messages of {place}, restore it with --set sources=JSON, in which that source has another filter_subject, and the first sequence that it lacks as opt_start_seq; or create the stream again{}",
-                    recreation_warning(config.get("retention").and_then(Value::as_str), None)
+                    recreation_warning(StreamConfig::of(config).retention(), RetentionPolicy::Limits)
                 )));
             }
             Some(match end.and_then(|end| self.backup_up_to(end, (&key, upstream))) {
@@ -212,7 +217,8 @@ impl Stream<'_> {
         let situation = self.situation;
         let upstream_of = |key: &StreamKey| {
             let restored = findings.get(key).filter(|one| one.backup.is_some())?;
-            let name = UpstreamName::of(restored.config(situation, key)?.get("mirror")?)?;
+            let name =
+                UpstreamName::of(StreamConfig::of(restored.config(situation, key)?).mirror()?)?;
             resolve_saved((situation, self.options), &key.account, name)
         };
         let chain = std::iter::successors(Some(key.clone()), upstream_of).take(findings.len());

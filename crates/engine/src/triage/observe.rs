@@ -337,7 +337,7 @@ async fn read_positions(
     copy: &StreamInfo,
 ) -> Option<Vec<(Value, SourcePosition)>> {
     let mut positions = Vec::new();
-    for source in copy.config["sources"].as_array()? {
+    for source in copy.settings().sources() {
         match find_position(login, copy, source, &[]).await.ok()? {
             Copied::UpTo(own, _) | Copied::AtLeast(own) => positions.push((source.clone(), own)),
             Copied::Nothing => {}

@@ -7,7 +7,8 @@ use super::finding::list;
 use super::result::{Action, Step};
 use super::steps;
 use crate::audit::{AbsenceKind, Obstacle};
-use crate::survey::{Placement, Store, is_same_node};
+use crate::survey::{Placement, is_same_node};
+use lifeboat_archive::model::config::Storage;
 
 impl Draft<'_> {
     pub(super) fn make_room(&mut self, node: &str) {
@@ -44,7 +45,7 @@ impl Draft<'_> {
         let mut step = steps::stop(node);
         let mut streams = self.situation.last.streams.values();
         step.destructive = streams.any(|seen| {
-            seen.store() == Store::Memory && seen.holders().any(|holder| holder == node)
+            seen.store() == Storage::Memory && seen.holders().any(|holder| holder == node)
         });
         self.steps.push(step);
     }
@@ -56,7 +57,7 @@ impl Draft<'_> {
             .last
             .streams
             .iter()
-            .filter(|(_, seen)| seen.store() == Store::Memory && seen.holders().eq([node]));
+            .filter(|(_, seen)| seen.store() == Storage::Memory && seen.holders().eq([node]));
         step.streams = volatile.map(|(key, _)| self.situation.label(key)).collect();
         if !step.streams.is_empty() {
             step.destructive = true;
@@ -79,7 +80,7 @@ impl Draft<'_> {
         let mut names = Vec::new();
         for (key, seen) in &self.situation.last.streams {
             let volatile = seen.single_consumers().filter(|consumer| {
-                let is_in_memory = seen.store() == Store::Memory
+                let is_in_memory = seen.store() == Storage::Memory
                     || consumer
                         .config
                         .get("mem_storage")

@@ -154,7 +154,7 @@ impl Situation {
             .last
             .streams
             .get(key)
-            .filter(|seen| seen.info.config["retention"] == "limits");
+            .filter(|seen| !seen.info.settings().is_queue());
         let absences = self.absences.get(key).into_iter().flatten();
         let positions = absences.filter_map(|absence| {
             let consumer = seen?.consumers.get(absence.consumer.as_ref()?)?;
@@ -225,13 +225,13 @@ impl Situation {
         let Some(earlier) = self.first.streams.get(key) else {
             return false;
         };
-        let (config, last) = (&now.info.config["mirror"], now.info.state.last_seq);
+        let (link, last) = (now.info.settings().mirror(), now.info.state.last_seq);
         let Some(mirror) = &now.info.mirror else {
             return last <= earlier.info.state.last_seq && self.lagging_source(key, now).is_some();
         };
         // A mirror that retries reports no lag. Without filters and gaps, it needs the newest message of its upstream.
-        let takes_all =
-            now.info.is_full_mirror() && STARTS.iter().all(|name| config[name].is_null());
+        let takes_all = now.info.is_full_mirror()
+            && link.is_some_and(|link| STARTS.iter().all(|name| link[name].is_null()));
         let has_more = |upstream: StreamKey| {
             self.first.streams.get(&upstream).is_some_and(|one| {
                 let own = one.info.state;
@@ -249,9 +249,8 @@ impl Situation {
 
     /// Returns the stream of the system that a stream mirrors.
     pub(super) fn mirrored(&self, key: &StreamKey) -> Option<StreamKey> {
-        let config = &self.last.streams.get(key)?.info.config;
-        self.imports
-            .resolve(&key.account, UpstreamName::of(&config["mirror"])?)
+        let link = self.last.streams.get(key)?.info.settings().mirror()?;
+        self.imports.resolve(&key.account, UpstreamName::of(link)?)
     }
 
     /// Returns the streams of the system that a stream mirrors or sources, each after its name in that stream.

@@ -10,7 +10,7 @@ use super::finding::list;
 use super::situation::Situation;
 use crate::backup::for_each_account;
 use crate::jetstream::Connection;
-use crate::survey::Store;
+use lifeboat_archive::model::config::Storage;
 
 impl Situation {
     /// With a meta leader, an empty server gets its log within seconds.
@@ -40,7 +40,7 @@ impl Situation {
     pub(super) async fn find_dropped_messages(&mut self, deadline: Instant) {
         let this = &*self;
         let candidates = this.last.streams.iter().filter(|(_, seen)| {
-            seen.peers.len() == 1 && seen.store() == Store::File && this.has_restarted(seen)
+            seen.peers.len() == 1 && seen.store() == Storage::File && this.has_restarted(seen)
         });
         let reads = for_each_account(candidates.map(|(key, seen)| async move {
             let login = this

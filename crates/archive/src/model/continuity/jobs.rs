@@ -5,7 +5,7 @@ use super::sighting::Worker;
 use super::span::Span;
 use super::verdict::{Doubt, Evidence, Ledger};
 use crate::Sequences;
-use crate::model::retention::RetentionPolicy;
+use crate::model::config::RetentionPolicy;
 
 /// Counts the removed jobs after a position that a number of deliveries does not cover. A crash loses the count of the last
 /// deliveries, so a small difference proves nothing.

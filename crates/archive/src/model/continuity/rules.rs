@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use crate::model::retention::{Retention, RetentionPolicy};
+use crate::model::config::{RetentionPolicy, StreamConfig};
+use crate::model::retention::Retention;
 
 /// What the name of a stream says about its clients.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -53,8 +54,8 @@ impl Rules {
             allows_ttls: field("allow_msg_ttl") == true,
             allows_schedules: field("allow_msg_schedules") == true,
             has_expiring_markers: field("subject_delete_marker_ttl").as_u64() > Some(0),
-            is_mirror: field("mirror").is_object(),
-            is_replicated: field("num_replicas").as_u64() > Some(1),
+            is_mirror: StreamConfig::of(config).is_mirror(),
+            is_replicated: StreamConfig::of(config).replicas() > 1,
             max_payload: u64::MAX,
         }
     }

@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use super::super::consumers::{SaveReason, SavedConsumer};
 use super::retired::{Candidate, find_retired};
 use super::survey::Survey;
+use crate::model::config::ConsumerConfig;
 use crate::model::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 use crate::{Consumer, ConsumerState};
 
@@ -227,10 +228,7 @@ impl Copies {
         let holder = surveys.get(*self.holders.first()?)?;
         // Only one disk has a consumer with one replica.
         let is_local = holder.source.is_store
-            && consumer
-                .config
-                .get("num_replicas")
-                .is_some_and(|one| one == 1);
+            && ConsumerConfig::of(&consumer.config).stated_replicas() == Some(1);
         let (_, other) = surveys.iter().enumerate().find(|(number, one)| {
             let is_peer =
                 one.last == holder.last && one.source.is_store && !one.is_damaged() && !is_local;

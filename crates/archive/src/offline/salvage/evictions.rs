@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use super::merge::merged;
 use super::survey::Survey;
 use crate::model::Retention;
+use crate::model::config::StreamConfig;
 use crate::stats::subject_hash;
 use crate::{Archive, Result, Scan, Sequences, StreamMeta, limits};
 
@@ -74,11 +75,7 @@ pub(super) fn within_limits(
 ) -> Result<Sequences> {
     let mut meta = meta.clone();
     // Messages count less in memory than in a block.
-    if meta
-        .config
-        .get("storage")
-        .is_some_and(|storage| storage == "memory")
-    {
+    if StreamConfig::of(&meta.config).is_in_memory() {
         meta.config.remove("max_bytes");
     }
     let mut scan = Scan {

@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use super::survey::Survey;
 use crate::Consumer;
+use crate::model::config::{ConsumerConfig, StreamConfig};
 use crate::model::{Retention, RetentionPolicy, SubjectPattern, filter_subjects, parse_time_ns};
 
 /// A consumer, and the sources that have it.
@@ -107,12 +108,12 @@ impl Candidate<'_> {
         surveys: &[&'a Survey],
         stream: &Map<String, Value>,
     ) -> Option<&'a Survey> {
-        let replicas = |config: &Map<String, Value>| config.get("num_replicas")?.as_u64();
-        let own_replicas = replicas(&self.consumer.config).filter(|replicas| *replicas > 0);
+        let replicas = StreamConfig::of(stream).replicas();
+        let own_replicas = ConsumerConfig::of(&self.consumer.config).stated_replicas();
         let is_on_every_disk = !self.consumer.is_in_memory()
-            && (own_replicas.is_none() || own_replicas >= replicas(stream))
+            && own_replicas.is_none_or(|own| own >= replicas)
             // A consumer without a durable name has one replica, unless the stream is a queue.
-            && (self.consumer.is_durable() || replicas(stream) <= Some(1));
+            && (self.consumer.is_durable() || replicas == 1);
         let would_have_it = |survey: &Survey| match &survey.source.backup.manifest {
             _ if survey.is_damaged() => false,
             _ if survey.source.is_store => is_on_every_disk,

@@ -23,6 +23,7 @@ use super::report::{LostRange, SalvagedStream};
 use super::source::Source;
 use super::survey::{Survey, measure_progress};
 use crate::block_archive::MAX_RECORD_BYTES;
+use crate::model::config::StreamConfig;
 use crate::model::{Origin, Retention, count};
 use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta, time_text};
 
@@ -124,10 +125,7 @@ fn rewrite_source(
     meta: StreamMeta,
     consumers: Vec<Consumer>,
 ) -> (RewriteSource, ArchiveFormat) {
-    let is_in_memory = meta
-        .config
-        .get("storage")
-        .is_some_and(|storage| storage == "memory");
+    let is_in_memory = StreamConfig::of(&meta.config).is_in_memory();
     let format = match is_in_memory || plan.largest > MAX_RECORD_BYTES as u64 {
         true => ArchiveFormat::Message,
         false => ArchiveFormat::Block,

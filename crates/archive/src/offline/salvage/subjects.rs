@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Map, Value};
 
 use crate::model::SubjectPattern;
+use crate::model::config::StreamConfig;
 use crate::stats::subject_hash;
 use crate::{Message, Sequences};
 
@@ -36,19 +37,9 @@ impl Subjects {
     }
 
     pub(super) fn set_config(&mut self, config: &Map<String, Value>) {
-        let is_set = |field: &&str| config.get(*field).is_some_and(|value| !value.is_null());
-        if !["mirror", "sources", "subject_transform"]
-            .iter()
-            .any(is_set)
-        {
-            let subjects = config
-                .get("subjects")
-                .and_then(Value::as_array)
-                .into_iter()
-                .flatten();
-            self.patterns = subjects
-                .filter_map(|one| one.as_str()?.parse().ok())
-                .collect();
+        let config = StreamConfig::of(config);
+        if !config.stores_other_subjects() {
+            self.patterns = config.subjects().flat_map(str::parse).collect();
         }
     }
 

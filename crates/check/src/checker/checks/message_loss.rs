@@ -8,6 +8,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::finding::FindingKind::Unexpected;
 use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
 use crate::checker::state::{Doubt, ExpectedState, Fate, Loss, StreamCheck, loss_kinds};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 
 pub(super) const ACKED: &str = "acknowledged message";
@@ -73,8 +74,8 @@ impl<'a> StreamCheck<'a> {
         {
             text = format!("{text}, from before {backup} began");
         }
-        let storage = (stream.account.intended).and_then(|stream| stream.config.get("storage"));
-        if self.stream_rules.replicas == 1 && storage.is_some_and(|kind| kind == "memory") {
+        let config = (stream.account.intended).map(|stream| StreamConfig::of(&stream.config));
+        if self.stream_rules.replicas == 1 && config.is_some_and(StreamConfig::is_in_memory) {
             text.push_str("; its only replica is in memory, which a restart clears");
         }
         if lost

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::events::EventNumber;
 use crate::history::AccountFact;
 use crate::model::{ConsumerRules, Routing};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
 
 #[derive(Debug, Default)]
@@ -76,8 +77,7 @@ impl<'a> SettingsIndex<'a> {
         } = fact
         {
             self.created.get_or_insert(event);
-            let sources = config.get("sources").and_then(|sources| sources.as_array());
-            let sources = sources.into_iter().flatten();
+            let sources = StreamConfig::of(config).sources().iter();
             let names = sources.map(|one| (one["name"].as_str(), one["external"].to_string()));
             self.upstreams = names.collect::<BTreeSet<_>>().len();
             self.payload_bytes = Some(*payload_bytes);

@@ -7,6 +7,7 @@ use crate::checker::index::{EventNumber, Fault, HistoryIndex, StreamIndex};
 use crate::history::{
     Event, NodeStatus, Observation, ReplicaObservation, StepResult, StreamObservation,
 };
+use lifeboat_archive::model::config::StreamConfig;
 
 /// What an observation shows of a stream.
 #[derive(Clone, Copy)]
@@ -130,7 +131,7 @@ impl<'a> StreamTimeline<'a> {
     /// Whether the scenario expects fewer replicas than the stream is configured for, and no step takes that as its recovery.
     pub(super) fn stays_degraded(&self) -> bool {
         let intended = self.stream.account.intended;
-        let configured = intended.and_then(|stream| stream.config.get("num_replicas")?.as_u64());
+        let configured = intended.map(|stream| StreamConfig::of(&stream.config).replicas());
         configured.is_some_and(|configured| configured > self.replicas as u64)
             && self.confirmation().is_none()
     }

@@ -12,6 +12,7 @@ use crate::checker::index::{
 };
 use crate::checker::rules::{Rules, StreamRules};
 use crate::model::{StreamId, StreamSource};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{
     Digest, Fingerprint, Retention, RetentionPolicy, upstream_configs, upstreams,
 };
@@ -192,7 +193,7 @@ impl<'a> Model<'a> {
 /// Returns the rules of a stream that only applications use, from its configuration.
 fn rules_of_app_stream(index: &HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Option<StreamRules> {
     let config = stream.config();
-    let replicas = config.and_then(|config| config.get("num_replicas")?.as_u64());
+    let replicas = config.map(|config| StreamConfig::of(config).replicas());
     let is_used =
         config.is_some() || !stream.acknowledged.is_empty() || !stream.app_events.is_empty();
     is_used.then(|| StreamRules {
@@ -235,7 +236,7 @@ fn copied_source(
     if starts_later || !stream.settings.routing.is_supported() || !names.iter().all(keeps_originals)
     {
         None
-    } else if config.get("mirror").is_some_and(|one| one.is_object()) {
+    } else if StreamConfig::of(config).is_mirror() {
         names.pop().map(StreamSource::Mirror)
     } else {
         Some(StreamSource::Sources(names))

@@ -5,7 +5,7 @@ use toml::de::DeValue;
 
 use super::super::shape::{Field, Shape};
 use super::example::{assignment, inline_table, written};
-use crate::spec::CONFIG_FIELDS;
+use crate::spec::is_stream_field;
 
 /// The words of other tools, and ours.
 const SYNONYMS: [(&str, &str); 15] = [
@@ -101,7 +101,7 @@ pub(super) fn meant_field<'a>(
     synonym.and_then(|(_, ours)| named(ours)).or_else(|| {
         let names = Vec::from_iter(candidates.iter().map(|field| &field.name));
         // `max_consumers` of a stream is no misspelling of `consumers`.
-        let is_setting = CONFIG_FIELDS.contains(&key.as_str());
+        let is_setting = is_stream_field(&key);
         named(&key).or(most_similar(&key, &names)
             .filter(|_| !is_setting && other_way(&key).is_none())
             .and_then(named))
@@ -115,7 +115,7 @@ pub(super) fn unknown_field(
     meant: Option<&Field>,
 ) -> String {
     let config = table.shape.field("config").map(|field| &field.shape);
-    let is_setting = matches!(config, Some(Shape::Map(_))) && CONFIG_FIELDS.contains(&key);
+    let is_setting = matches!(config, Some(Shape::Map(_))) && is_stream_field(key);
     let names = Vec::from_iter(table.shape.fields().iter().map(|field| field.name.as_str()));
     let advice = if let Some(field) = meant {
         format!("did you mean {}?", Place::of(field).label())

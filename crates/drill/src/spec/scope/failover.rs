@@ -3,6 +3,7 @@
 use super::Scope;
 use crate::model::StreamSource;
 use crate::spec::at::{At, Result, SpecError};
+use lifeboat_archive::model::config::StreamConfig;
 
 impl Scope {
     pub(crate) fn has_unused_recovery_cluster(&self) -> bool {
@@ -83,8 +84,7 @@ impl Scope {
         }
         self.promoted(mirror)?;
         for upstream in self.declared_stream(mirror)?.source.upstreams() {
-            let retention = self.find_stream(upstream, mirror)?.config.get("retention");
-            if retention.is_some_and(|policy| policy != "limits") {
+            if StreamConfig::of(&self.find_stream(upstream, mirror)?.config).is_queue() {
                 let message = format!(
                     "`{upstream}` would lose its messages: it is created again without consumers, and keeps only what they need"
                 );

@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value, json};
 
-use super::defined::upstream_entries;
 use super::{StreamSpec, StreamTable};
 use crate::spec::at::Result;
 use crate::spec::cluster::ClusterSpec;
+use lifeboat_archive::model::config::links_mut;
 
 /// The system account, and the default contexts of commands. Each account gets a context with its own name.
 const RESERVED: [&str; 3] = ["SYS", "lifeboat", "lifeboat-system"];
@@ -49,7 +49,7 @@ impl StreamTable {
         let name = self.account.as_deref().unwrap_or(&cluster.account);
         let own = cluster.accounts().position(|one| one == name).unwrap_or(0);
         spec.details.account = own;
-        for entry in upstream_entries(&mut spec.config) {
+        for entry in links_mut(&mut spec.config) {
             let upstream = entry.get("name").and_then(Value::as_str);
             let upstream = earlier.iter().find(|one| Some(&*one.name) == upstream);
             if let Some(upstream) = upstream.filter(|one| one.details.account != own) {
@@ -70,7 +70,7 @@ impl StreamSpec {
     pub(crate) fn config_for_checkers(&self) -> Map<String, Value> {
         let mut config = self.config.clone();
         if !self.details.exporters.is_empty() {
-            for entry in upstream_entries(&mut config) {
+            for entry in links_mut(&mut config) {
                 entry.remove("external");
             }
         }

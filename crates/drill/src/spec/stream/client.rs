@@ -6,6 +6,7 @@ use super::defined::StreamDetails;
 use super::{StreamSpec, as_usize, example_subject, subjects_of};
 use crate::model::{Routing, StreamSource};
 use crate::spec::stream_expect::StreamExpectation;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{Retention, upstreams};
 
 impl StreamSpec {
@@ -15,7 +16,7 @@ impl StreamSpec {
             StreamSource::Objects
         } else if copied.is_empty() {
             StreamSource::Publishers
-        } else if config.get("mirror").is_some_and(Value::is_object) {
+        } else if StreamConfig::of(config).is_mirror() {
             StreamSource::Mirror(copied.remove(0))
         } else {
             StreamSource::Sources(copied)
@@ -35,15 +36,10 @@ impl StreamSpec {
             has_standby: false,
             ack_limit: None,
             nodes: Vec::new(),
-            replicas: config
-                .get("num_replicas")
-                .and_then(Value::as_u64)
-                .map_or(1, as_usize),
+            replicas: as_usize(StreamConfig::of(config).replicas()),
             expected_replicas: None,
             retention: Retention::from_config(config),
-            in_memory: config
-                .get("storage")
-                .is_some_and(|storage| storage == "memory"),
+            in_memory: StreamConfig::of(config).is_in_memory(),
             config: config.clone(),
             expect: StreamExpectation::default(),
             details: StreamDetails {

@@ -7,6 +7,7 @@ use crate::model::{ConsumerRules, StreamSource};
 use crate::spec::at::{At, Result};
 use crate::spec::definitions::DefinedStream;
 use crate::spec::stream_config::Config;
+use lifeboat_archive::model::config::{ConsumerConfig, StreamConfig};
 use lifeboat_archive::model::{Retention, RetentionPolicy, SubjectPattern};
 use lifeboat_engine::config_files::consumer_field;
 
@@ -210,8 +211,7 @@ impl StreamSpec {
     }
 
     fn initial_replicas(&self) -> u64 {
-        let replicas = self.config.get("num_replicas");
-        replicas.and_then(Value::as_u64).unwrap_or(1)
+        StreamConfig::of(&self.config).replicas()
     }
 
     /// An idle consumer never acknowledges, so all messages stay if it has to deliver all.
@@ -241,7 +241,7 @@ impl StreamSpec {
             ));
         }
         // The scenario can give the stream another number of replicas.
-        let own = ConsumerRules(config).limit("num_replicas");
+        let own = ConsumerConfig::of(config).stated_replicas();
         let (most, can_differ) = (
             self.initial_replicas(),
             self.policy() == RetentionPolicy::Limits,

@@ -12,6 +12,7 @@ use crate::model::{Routing, StreamSource, Transform, intersection};
 use crate::spec::at::{At, Result};
 use crate::spec::cluster::ClusterSpec;
 use crate::spec::definitions::{Definitions, Paths};
+use lifeboat_archive::model::config::{StreamConfig, links_mut};
 use lifeboat_archive::model::{group_upstreams_first, upstreams};
 
 type Config = Map<String, Value>;
@@ -132,7 +133,7 @@ impl StreamSpec {
     /// Why the checkers cannot judge its messages, as far as its own configuration shows.
     pub(super) fn obstacle(&self, definitions: &Definitions) -> Option<String> {
         let (config, is_published) = (&self.config, self.source.is_published());
-        let is_consumed = config.get("retention").is_some_and(|one| one != "limits");
+        let is_consumed = StreamConfig::of(config).is_queue();
         let mut defined = definitions.streams.values();
         let is_copied = defined.any(|one| upstreams(&one.config).any(|name| name == self.name));
         let reason = if is_published && is_set(config, "no_ack") {
@@ -153,7 +154,7 @@ impl StreamSpec {
             "max_msg_size leaves no room for the headers of the workload"
         } else if is_consumed
             && self.all_consumers().next().is_none()
-            && (is_copied || config["retention"] == "interest")
+            && (is_copied || StreamConfig::of(config).is_interest())
         {
             "without a consumer, consumed and lost messages look the same"
         } else {
@@ -177,17 +178,6 @@ fn republishes_to(from: &Config, to: &Config) -> bool {
     let republish = from.get("republish").filter(|one| one.is_object());
     let results = republish.map(|republish| Transform::of(republish).results());
     results.is_some_and(|all| subjects_of(to).any(|one| intersection(&all, one).is_some()))
-}
-
-/// The mirror and the sources of a configuration.
-pub(super) fn upstream_entries(config: &mut Config) -> impl Iterator<Item = &mut Config> {
-    let fields = config.iter_mut();
-    let entries = fields.flat_map(|(field, value)| match (field.as_str(), value) {
-        ("sources", Value::Array(sources)) => sources.iter_mut().collect(),
-        ("mirror", mirror) => vec![mirror],
-        _ => Vec::new(),
-    });
-    entries.filter_map(Value::as_object_mut)
 }
 
 /// Resolves the tables and the defined streams, upstreams first.
@@ -231,7 +221,7 @@ pub(super) fn adapt(config: &Config, cluster: &ClusterSpec, notes: &mut Vec<Stri
             "it is not sealed, so that the workload can publish",
         ));
     }
-    for upstream in upstream_entries(&mut config) {
+    for upstream in links_mut(&mut config) {
         let starts = ["opt_start_seq", "opt_start_time"].map(|field| upstream.remove(field));
         if (starts.iter().flatten()).any(|start| !start.is_null() && start != 0) {
             let name = upstream.get("name").and_then(Value::as_str).unwrap_or("?");
@@ -289,7 +279,7 @@ impl StreamTable {
         if let Some(subjects) = &self.subjects {
             config.insert(String::from("subjects"), json!(**subjects));
         }
-        let is_copy = upstream_entries(config).next().is_some();
+        let is_copy = links_mut(config).next().is_some();
         let is_bucket = |name: &str, subject: &str| {
             self.name.starts_with(name) && subjects_of(config).any(|one| one.starts_with(subject))
         };
@@ -328,7 +318,7 @@ fn copied_source(
     details: &mut StreamDetails,
 ) -> StreamSource {
     let (mut names, mut absent): (Vec<String>, Vec<String>) = Default::default();
-    for upstream in upstream_entries(config) {
+    for upstream in links_mut(config) {
         let name = upstream.get("name").and_then(Value::as_str).unwrap_or("?");
         let spec = earlier.iter().find(|stream| stream.name == name);
         if upstream.get("external").is_some_and(|one| !one.is_null()) {
@@ -356,7 +346,7 @@ fn copied_source(
         }
     }
     match names.first() {
-        Some(name) if config.contains_key("mirror") => StreamSource::Mirror(name.clone()),
+        Some(name) if StreamConfig::of(config).is_mirror() => StreamSource::Mirror(name.clone()),
         Some(_) | None => StreamSource::Sources(names),
     }
 }

@@ -8,14 +8,14 @@ use serde_json::{Map, Value};
 use super::StreamSpec;
 use crate::model::{ConsumerRules, intersection, matches};
 use crate::spec::at::{At, Result};
+use lifeboat_archive::model::config::StreamConfig;
 
 pub(super) const MAX_KEYS: u64 = 100_000;
 /// How many values of the wildcards are tried. A partition depends on their hash.
 const ATTEMPTS: usize = 512;
 
 pub(crate) fn subjects_of(config: &Map<String, Value>) -> impl Iterator<Item = &str> {
-    let subjects = config.get("subjects").and_then(Value::as_array);
-    subjects.into_iter().flatten().filter_map(Value::as_str)
+    StreamConfig::of(config).subjects()
 }
 
 /// Whether a pattern belongs to the servers.

@@ -30,7 +30,7 @@ impl Pair<'_> {
             .baseline
             .holdings()
             .lost_ack_floor(consumer, &info.state)?;
-        let remedy = match info.config["retention"] == "limits" {
+        let remedy = match !info.settings().is_queue() {
             true => format!(
                 "create it again with the start sequence {}",
                 floor.saturating_add(1)

@@ -107,7 +107,7 @@ impl<'a> Pair<'a> {
         for absence in &mut result.absences {
             absence.messages = stable_count;
         }
-        if result.absences.is_empty() && info.is_queue() {
+        if result.absences.is_empty() && info.settings().is_queue() {
             self.add_recorded_loss(&outcomes, info, result);
         }
         if result.absences.is_empty() {

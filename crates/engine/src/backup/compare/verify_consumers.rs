@@ -60,7 +60,7 @@ impl RestoreJob<'_> {
             // would lose its messages without it.
             if let Some(threshold) = expected.inactive_threshold()
                 && restored_at.elapsed() > threshold
-                && self.plan.text("retention") != Some("interest")
+                && !self.plan.settings().is_interest()
             {
                 let unused = format!(
                     "{stream}: no client used consumer {name} for {threshold:?}, so the server deleted it"

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::restore_plan::{Action, RestorePlan};
 use crate::jetstream::{AccountLimits, AccountTotals, Usage};
+use lifeboat_archive::model::config::Storage;
 
 /// Describes the limits of the account that the streams would exceed together.
 pub(crate) fn exceeded_limits(plans: &[&RestorePlan], totals: &AccountTotals) -> Vec<String> {
@@ -41,7 +42,7 @@ fn reserved(reported: u64) -> u64 {
 /// Storage that streams need. Servers compare what is stored, and what streams reserve with `max_bytes`, each with the
 /// limit (`checkBytesLimits`, `jetstream.go`).
 #[derive(Default)]
-struct Storage {
+struct Demand {
     used: u64,
     reserved: u64,
 }
@@ -57,7 +58,7 @@ fn exceeded_by(
         let copies = if counts_replicas { replicas } else { 1 };
         bytes.saturating_mul(copies)
     };
-    let (mut streams, mut file, mut memory) = (0, Storage::default(), Storage::default());
+    let (mut streams, mut file, mut memory) = (0, Demand::default(), Demand::default());
     for plan in plans {
         // A replaced stream frees its storage, unless it belongs to another tier.
         let replaced = plan.existing.as_ref().filter(|existing| {
@@ -66,9 +67,9 @@ fn exceeded_by(
         });
         let same_storage = replaced.filter(|existing| !existing.changes_storage());
         let freed = same_storage.map_or(0, |existing| size(existing.bytes, existing.replicas));
-        let required = match plan.text("storage") {
-            Some("memory") => &mut memory,
-            _ => &mut file,
+        let required = match plan.settings().storage() {
+            Storage::Memory => &mut memory,
+            Storage::File => &mut file,
         };
         let added = size(plan.bytes, plan.replicas()).saturating_sub(freed);
         required.used = required.used.saturating_add(added);

@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 
 use super::account_limits::tier_of;
 use super::placement::Placement;
-use super::restore_plan::replicas_of;
 use super::store_probe::{MAX_REPLICAS, all_have_room, have_room};
 use super::target_account::TargetAccount;
 use super::upload_form::reservation_of;
 use crate::jetstream::{RequestError, RestoreTuning, StreamInfo};
+use lifeboat_archive::model::config::Storage;
 
 /// JetStream's error number for the restore of a stream whose name is in use.
 const NAME_IN_USE: u32 = 10130;
@@ -64,7 +64,7 @@ pub(super) struct Store<'a> {
 
 impl Store<'_> {
     pub(super) fn holds(&self, stream: &StreamInfo) -> bool {
-        stream.config["storage"] == self.placement.storage()
+        stream.settings().storage() == self.placement.storage()
     }
 
     pub(super) fn streams(&self) -> impl Iterator<Item = &StreamInfo> {
@@ -75,7 +75,7 @@ impl Store<'_> {
     /// Returns what each server of a stream gets back when the stream is deleted.
     pub(super) fn freed_by(&self, replaced: Option<&StreamInfo>) -> u64 {
         let replaced = replaced.filter(|stream| self.holds(stream));
-        replaced.map_or(0, |stream| reservation_of(stream.config.get("max_bytes")))
+        replaced.map_or(0, |stream| reservation_of(stream.settings()))
     }
 
     /// Returns what the account counts for `bytes` of a stream, against the limit for streams with `replicas`.
@@ -93,8 +93,8 @@ impl Store<'_> {
     pub(super) fn account_room(&self, replicas: u64, replaced: Option<&StreamInfo>) -> u64 {
         let limits = tier_of(&self.target.totals, replicas).limits;
         let limit = match self.placement.storage() {
-            "memory" => limits.max_memory,
-            _ => limits.max_storage,
+            Storage::Memory => limits.max_memory,
+            Storage::File => limits.max_storage,
         };
         let Ok(limit) = u64::try_from(limit) else {
             return u64::MAX;
@@ -102,8 +102,8 @@ impl Store<'_> {
         let replaced = replaced.map(StreamInfo::name);
         let kept = self.streams().filter(|info| Some(info.name()) != replaced);
         let reservations = kept.map(|stream| {
-            let stream_replicas = replicas_of(stream.config.get("num_replicas"));
-            let reserved = reservation_of(stream.config.get("max_bytes"));
+            let stream_replicas = stream.settings().replicas();
+            let reserved = reservation_of(stream.settings());
             self.counted(replicas, stream_replicas, reserved)
         });
         reservations.fold(limit, u64::saturating_sub)

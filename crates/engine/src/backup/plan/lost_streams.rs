@@ -8,12 +8,13 @@ use glob::Pattern;
 
 use super::existing_content::{ExistingContent, SavedContent, describe_kept};
 use super::plan_account::{AccountPlan, begin_plan, plan_account};
-use super::restore_plan::subjects_of;
+
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::options::AccountRestoreOptions;
 use crate::backup::restore_marker::has_marker;
 use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{count, upstreams};
 use lifeboat_archive::offline::BackupFiles;
 
@@ -123,7 +124,8 @@ impl<'a> Selection<'a> {
             let copy = kept.iter().find(|(_, stream)| {
                 let config = stream.config.as_object();
                 config.is_some_and(|config| {
-                    subjects_of(config).is_empty() && upstreams(config).any(is_restored)
+                    StreamConfig::of(config).subjects().next().is_none()
+                        && upstreams(config).any(is_restored)
                 })
             });
             let Some((&name, _)) = copy else {

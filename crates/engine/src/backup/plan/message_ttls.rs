@@ -48,7 +48,7 @@ impl RestorePlan {
         backup: &StreamBackup,
         overrides: &Overrides,
     ) -> Result<()> {
-        if self.text("storage") != Some("memory") || self.allows_ttls() {
+        if !self.settings().is_in_memory() || self.allows_ttls() {
             return Ok(());
         }
         let only_ttls = Map::from_iter([(String::from("allow_msg_ttl"), Value::Bool(true))]);

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError};
+use lifeboat_archive::model::config::{Storage, StreamConfig};
 
 /// Begins the names of the empty streams that a plan creates for a moment.
 pub const PLACEMENT_PROBE_PREFIX: &str = "lifeboat-placement-";
@@ -34,7 +35,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Placement {
     replicas: u64,
-    storage: String,
+    storage: Storage,
     cluster: String,
     tags: Vec<String>,
 }
@@ -57,17 +58,17 @@ impl Placement {
         let cluster = placement.and_then(|placement| placement["cluster"].as_str());
         let tags = placement.and_then(|placement| placement["tags"].as_array());
         let tags = tags.into_iter().flatten().filter_map(Value::as_str);
-        let storage = config.get("storage").and_then(Value::as_str);
+
         Self {
             replicas: 1,
-            storage: storage.unwrap_or("file").to_owned(),
+            storage: StreamConfig::of(config).storage(),
             cluster: cluster.unwrap_or_default().to_owned(),
             tags: tags.map(str::to_owned).collect(),
         }
     }
 
-    pub(super) fn storage(&self) -> &str {
-        &self.storage
+    pub(super) fn storage(&self) -> Storage {
+        self.storage
     }
 
     pub(super) fn cluster(&self) -> Option<&str> {
@@ -80,7 +81,7 @@ impl Placement {
         let mut config = json!({
             "name": name,
             "subjects": [name],
-            "storage": self.storage,
+            "storage": self.storage.name(),
             "max_msgs": 1,
             "num_replicas": replicas,
             "placement": { "tags": self.tags },

@@ -26,16 +26,14 @@ impl RestorePlan {
     /// Whether the choices below differ between server versions. If the version is unknown, they suit every version.
     pub(super) fn depends_on_version(&self, backup: &StreamBackup) -> bool {
         let scan = &backup.scan;
-        self.text("storage") == Some("memory")
+        self.settings().is_in_memory()
             || backup.consumers.iter().any(Consumer::is_in_memory)
-            || (self
-                .text("retention")
-                .is_some_and(|policy| policy != "limits")
+            || (self.settings().is_queue()
                 && backup
                     .consumers
                     .iter()
                     .any(|consumer| consumer.max_deliver().is_some()))
-            || self.config.contains_key("sources")
+            || self.settings().has_sources()
             || (scan.format == ArchiveFormat::Block
                 && scan.totals.is_none()
                 && !scan.live.is_empty())
@@ -45,7 +43,7 @@ impl RestorePlan {
     /// stream with file storage.
     pub(super) fn choose_storage(&mut self, server: Option<&Version>, overrides: &Overrides) {
         let restores_memory = server.is_some_and(|version| *version >= MESSAGE_ARCHIVES_SINCE);
-        if self.text("storage") != Some("memory") || restores_memory {
+        if !self.settings().is_in_memory() || restores_memory {
             return;
         }
         let is_requested = overrides.set.iter().any(|(field, _)| field == "storage");
@@ -83,7 +81,7 @@ impl RestorePlan {
         let config = self.config.clone();
         let read = move || Resumption::read(&archive, &scan, &config, consumers, &saved);
         let mut resumption = run_blocking(read).await??;
-        if self.text("storage") == Some("memory") {
+        if self.settings().is_in_memory() {
             self.format = ArchiveFormat::Message;
         } else {
             self.adapt_memory_consumers(resumption.consumers_mut(), server);
@@ -155,7 +153,7 @@ impl RestorePlan {
         backup: &StreamBackup,
         server: Option<&Version>,
     ) -> Result<()> {
-        if !self.config.contains_key("sources") {
+        if !self.settings().has_sources() {
             return Ok(());
         }
         let reads_index = self.format == ArchiveFormat::Block
@@ -199,7 +197,7 @@ impl RestorePlan {
     /// Returns a plan whose upload needs as little room as possible without another format.
     pub(crate) fn with_smallest_upload(&self) -> Self {
         let mut plan = self.clone();
-        if reservation_of(plan.config.get("max_bytes")) > 0 {
+        if reservation_of(plan.settings()) > 0 {
             plan.upload.form.limit = SizeLimit::Lifted;
         }
         if plan.format == ArchiveFormat::Block {
@@ -284,7 +282,7 @@ impl RestorePlan {
                 "the mirror would skip messages of its origin",
             ),
             (
-                self.format == ArchiveFormat::Message && self.config.contains_key("sources"),
+                self.format == ArchiveFormat::Message && self.settings().has_sources(),
                 "restored origins have another identity",
             ),
             (

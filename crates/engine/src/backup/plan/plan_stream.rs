@@ -4,7 +4,6 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
-use serde_json::Value;
 use tracing::debug;
 
 use super::account_limits::tier_of;
@@ -23,6 +22,7 @@ use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::model::Identity;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::offline::{Resumption, raise_size_limit};
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
@@ -104,13 +104,13 @@ pub(super) async fn begin_stream_plan(
     options: &RestoreOptions,
 ) -> Result<RestorePlan> {
     let mut plan = plan_offline(backup, options)?;
-    if plan.text("storage") == Some("memory") {
+    if plan.settings().is_in_memory() {
         let version = target.version(&plan.config).await;
         plan.choose_storage(version.as_ref(), &options.overrides);
     }
     plan.keep_ignored_ttls(backup, &options.overrides).await?;
-    let was_in_memory = backup.config()?.get("storage") == Some(&Value::from("memory"));
-    if was_in_memory && plan.text("storage") != Some("memory") {
+    let was_in_memory = StreamConfig::of(backup.config()?).is_in_memory();
+    if was_in_memory && !plan.settings().is_in_memory() {
         raise_size_limit(&mut plan.config, plan.bytes);
     }
     let limits = tier_of(&target.totals, plan.replicas()).limits;

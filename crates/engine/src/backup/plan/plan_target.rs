@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::existing_content::{SavedContent, describe_kept};
 use super::placement::Placement;
-use super::restore_plan::{Action, ExistingStream, RestorePlan, replicas_of};
+use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
@@ -30,7 +30,7 @@ impl ExistingStream {
         Self {
             messages: info.state.messages,
             bytes: info.state.bytes,
-            replicas: replicas_of(info.config.get("num_replicas")),
+            replicas: info.settings().replicas(),
             last_sequence: info.state.last_seq,
             changed_fields: fields.filter(differs).cloned().collect(),
         }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::restore_plan::{Action, RestorePlan, subjects_of};
+use super::restore_plan::{Action, RestorePlan};
 use super::target_account::TargetAccount;
 use crate::backup::blocking::run_blocking;
 use crate::backup::options::{IfExists, RestoreOptions};
 use crate::backup::restore_marker::has_marker;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::SubjectPattern;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::offline::BackupFiles;
 
 /// How long to listen. The archives are read meanwhile.
@@ -49,7 +50,9 @@ pub(super) async fn detect_publisher_of_account(
 }
 
 async fn listen(connection: &Connection, configs: &[Map<String, Value>]) -> Option<String> {
-    let subjects = configs.iter().flat_map(subjects_of);
+    let subjects = configs
+        .iter()
+        .flat_map(|config| StreamConfig::of(config).subjects());
     let subjects = Vec::from_iter(subjects.take(MAX_SUBJECTS).map(str::to_owned));
     connection.detect_publisher(&subjects, LISTEN_FOR).await
 }

@@ -114,11 +114,11 @@ impl RestorePlan {
             bytes: existing.state.bytes,
             ..Self::new(existing.name().to_owned(), config)
         };
-        if plan.text("storage") == Some("memory") {
+        if plan.settings().is_in_memory() {
             let version = target.version(&plan.config).await;
             plan.choose_storage(version.as_ref(), &Overrides::default());
         }
-        let is_converted = plan.config.get("storage") != existing.config.get("storage");
+        let is_converted = plan.settings().storage() != existing.settings().storage();
         if is_converted {
             raise_size_limit(&mut plan.config, plan.bytes);
         }

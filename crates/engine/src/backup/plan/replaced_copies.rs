@@ -23,7 +23,7 @@ pub(crate) fn refuse_replaced_readers(
 ) {
     let mut queues = BTreeMap::new();
     for (index, (connection, backup, plan)) in streams.iter().enumerate() {
-        if plan.sends_messages() && plan.text("retention").is_some_and(|own| own != "limits") {
+        if plan.sends_messages() && plan.settings().is_queue() {
             let last_job = backup.scan.live.max().unwrap_or(0);
             queues.insert(StreamKey::of(connection, &plan.stream), (index, last_job));
         }
@@ -86,7 +86,7 @@ impl RestorePlan {
         consumers: Option<&ConsumerList>,
     ) {
         let is_kept = consumers.is_some_and(|all| all.infos.iter().any(holds_jobs));
-        if !self.sends_messages() || upstream.config["retention"] != "interest" || is_kept {
+        if !self.sends_messages() || !upstream.settings().is_interest() || is_kept {
             return;
         }
         let (name, is_led) = (upstream.name(), upstream.is_from_leader());
@@ -137,7 +137,7 @@ impl RestorePlan {
         (key, upstream): (&str, &StreamInfo),
         position: u64,
     ) {
-        if !self.sends_messages() || !upstream.is_queue() {
+        if !self.sends_messages() || !upstream.settings().is_queue() {
             return;
         }
         // A queue that was created since can have other jobs at the copied sequences.

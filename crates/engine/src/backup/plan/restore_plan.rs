@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use super::upload_form::UploadPlan;
 use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{Retention, RetentionPolicy};
 use lifeboat_archive::offline::SourceResumption;
 use lifeboat_archive::{ArchiveFormat, Consumer, Expiry};
@@ -165,7 +166,7 @@ impl RestorePlan {
 
     /// Returns the number of replicas.
     pub fn replicas(&self) -> u64 {
-        replicas_of(self.config.get("num_replicas"))
+        self.settings().replicas()
     }
 
     /// A restore is complete only if all copies are known to follow their upstreams again.
@@ -187,13 +188,12 @@ impl RestorePlan {
         changed.any(|one| one == "sources" || one == "mirror")
     }
 
-    /// Returns a text field of the configuration.
-    pub(crate) fn text(&self, field: &str) -> Option<&str> {
-        self.config.get(field)?.as_str()
+    pub(crate) fn settings(&self) -> StreamConfig<'_> {
+        StreamConfig::of(&self.config)
     }
 
     pub(crate) fn subjects(&self) -> Vec<&str> {
-        subjects_of(&self.config)
+        self.settings().subjects().collect()
     }
 
     /// Returns the consumers that must exist after the restore.
@@ -223,15 +223,4 @@ impl RestorePlan {
     pub(crate) fn has_limits(&self) -> bool {
         Retention::from_config(&self.config).evicts_messages()
     }
-}
-
-/// Returns the number of replicas for a value of `num_replicas`.
-pub(super) fn replicas_of(value: Option<&Value>) -> u64 {
-    value.and_then(Value::as_u64).unwrap_or(1).max(1)
-}
-
-pub(super) fn subjects_of(config: &Map<String, Value>) -> Vec<&str> {
-    let subjects = config.get("subjects").and_then(Value::as_array);
-    let subjects = subjects.into_iter().flatten();
-    subjects.filter_map(Value::as_str).collect()
 }

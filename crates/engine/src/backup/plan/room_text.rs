@@ -28,7 +28,7 @@ pub(super) fn describe_doubt(doubt: Doubt) -> String {
 
 /// Describes the room that a stream lacks even in its smallest form.
 pub(super) fn describe_shortage(plan: &RestorePlan, bytes: u64) -> String {
-    let storage = plan.text("storage").unwrap_or("file");
+    let storage = plan.settings().storage();
     format!(
         "to load it, servers need {} of {storage} storage that no other stream has reserved, and less is left; until \
          it is restored, lower the max_bytes of another stream, or raise the limit of the account or max_{storage}_store",

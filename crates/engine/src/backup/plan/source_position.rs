@@ -111,7 +111,7 @@ fn unless_filters_changed(
     copy: &StreamInfo,
     source: &Value,
 ) -> SourcePosition {
-    let all = copy.config["sources"].as_array().into_iter().flatten();
+    let all = copy.settings().sources().iter();
     let mut own = all.filter(|one| UpstreamName::of(one) == UpstreamName::of(source));
     let is_kept = (found.filters.as_ref())
         .is_none_or(|filters| own.any(|one| filters_of(one).join("\x0c") == *filters));

@@ -14,6 +14,7 @@ use super::store_probe::{NEGLIGIBLE_BYTES, all_have_room, have_room};
 use super::target_account::TargetAccount;
 use super::upload_form::{FILE_OVERHEAD, reservation_of};
 use crate::jetstream::RequestError;
+use lifeboat_archive::model::config::Storage;
 
 /// What servers compare with their limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,9 +109,9 @@ fn fullest_server(demands: &[Demand], servers: usize) -> u64 {
 
 impl StoreCheck<'_> {
     fn demand(&self, index: usize, plan: &RestorePlan) -> Demand {
-        let reserved = reservation_of(plan.config.get("max_bytes"));
+        let reserved = reservation_of(plan.settings());
         let in_memory = (plan.bytes).saturating_sub(plan.messages.saturating_mul(FILE_OVERHEAD));
-        let is_in_memory = self.store.placement.storage() == "memory";
+        let is_in_memory = self.store.placement.storage() == Storage::Memory;
         let existing = self.store.target.stream(&plan.stream);
         let existing = existing.filter(|info| self.store.holds(info));
         let was_reserved = self.store.freed_by(existing);
@@ -259,8 +260,8 @@ impl StoreCheck<'_> {
 
     fn amount(&self, bytes: u64) -> String {
         let purpose = match (self.measure, self.store.placement.storage()) {
-            (Measure::Reservation, "memory") => "max_bytes or messages",
-            (Measure::Reservation, _) => "max_bytes",
+            (Measure::Reservation, Storage::Memory) => "max_bytes or messages",
+            (Measure::Reservation, Storage::File) => "max_bytes",
             (Measure::Messages, _) => "messages",
         };
         let (size, storage) = (ByteSize(bytes), self.store.placement.storage());

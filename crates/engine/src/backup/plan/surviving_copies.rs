@@ -163,14 +163,14 @@ fn add_outcome(plan: &mut RestorePlan, outcome: Outcome, account: Option<String>
 
 impl Survivor<'_> {
     async fn judge(&self, budget: &SearchBudget) -> Outcome {
-        let (position, harm) = match self.copy.config["mirror"].is_object() {
+        let (position, harm) = match self.copy.settings().is_mirror() {
             true => self.judge_mirror(budget).await,
             false => self.judge_source(budget).await,
         };
         match harm {
             Some(harm) => {
-                let own = self.copy.config["retention"].as_str();
-                Err(harm + &recreation_warning(own, self.plan.text("retention")))
+                let own = self.copy.settings().retention();
+                Err(harm + &recreation_warning(own, self.plan.settings().retention()))
             }
             None => Ok((self.copy.name().to_owned(), position)),
         }
@@ -195,7 +195,7 @@ impl Survivor<'_> {
     async fn judge_source(&self, budget: &SearchBudget) -> (u64, Option<String>) {
         // A stream with sources also has their subjects.
         let mut subjects = self.plan.subjects();
-        if self.plan.config.contains_key("sources") {
+        if self.plan.settings().has_sources() {
             subjects.clear();
         }
         let copy = (self.copy, self.config);

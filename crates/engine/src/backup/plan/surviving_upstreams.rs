@@ -124,8 +124,11 @@ impl<'a> Upstream<'a> {
     ) -> Option<Misfit> {
         let label = &self.label;
         let copy = format!("it has copied {label} up to sequence {position}");
-        let upstream_retention = self.info().and_then(|one| one.config["retention"].as_str());
-        let warning = recreation_warning(plan.text("retention"), upstream_retention);
+        let upstream_retention = self.info().map(|info| info.settings().retention());
+        let warning = recreation_warning(
+            plan.settings().retention(),
+            upstream_retention.unwrap_or_default(),
+        );
         let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
         let recreate = format!("create this stream again in place of its restore{warning}");
         let unknown = |reason: &str| {

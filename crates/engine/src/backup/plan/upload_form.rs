@@ -6,6 +6,7 @@
 //! message archive, the server counts only the larger of the two sizes.
 
 use lifeboat_archive::Consumer;
+use lifeboat_archive::model::config::StreamConfig;
 use serde_json::{Map, Value};
 
 use super::stream_backup::StreamBackup;
@@ -85,8 +86,8 @@ pub(super) enum MessageArchive {
 }
 
 /// Returns the `max_bytes` of a configuration, or 0 without one.
-pub(crate) fn reservation_of(max_bytes: Option<&Value>) -> u64 {
-    max_bytes.and_then(Value::as_u64).unwrap_or(0)
+pub(crate) fn reservation_of(config: StreamConfig<'_>) -> u64 {
+    config.max_bytes().unwrap_or(0)
 }
 
 /// Returns the lowest `max_bytes` for a stream with `stored` bytes. With `discard: new`, the followers of 2.12 reject a message
@@ -97,7 +98,7 @@ fn lowest_limit(stored: u64) -> u64 {
 
 /// Makes a stream with `stored` bytes reserve as little as its account allows.
 pub(crate) fn lift_size_limit(config: &mut Map<String, Value>, stored: u64, is_required: bool) {
-    let reserved = reservation_of(config.get("max_bytes"));
+    let reserved = reservation_of(StreamConfig::of(config));
     if !is_required {
         config.insert(String::from("max_bytes"), Value::from(-1));
     } else if stored < reserved {
@@ -135,11 +136,11 @@ impl StreamSize {
             file_size(&consumer.config) + deliveries as u64 * DELIVERY_BYTES
         });
         Self {
-            reserved: reservation_of(config.get("max_bytes")),
+            reserved: reservation_of(StreamConfig::of(config)),
             stored,
             metadata: file_size(config) + consumers.sum::<u64>(),
             usual_archive: u64::MAX,
-            is_in_memory: config.get("storage") == Some(&Value::from("memory")),
+            is_in_memory: StreamConfig::of(config).is_in_memory(),
             requires_max_bytes,
         }
     }

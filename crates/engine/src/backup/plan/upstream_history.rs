@@ -162,7 +162,10 @@ async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
 impl StayingUpstream {
     /// Returns its consumers, if it is a queue and they can be listed.
     pub(super) async fn list_consumers(&self, budget: &SearchBudget) -> Option<ConsumerList> {
-        let login = self.reader.as_ref().filter(|_| self.info.is_queue())?;
+        let login = self
+            .reader
+            .as_ref()
+            .filter(|_| self.info.settings().is_queue())?;
         let listing = login.list_consumers(self.info.name());
         budget.run(Box::pin(listing)).await
     }
@@ -174,7 +177,7 @@ impl StayingUpstream {
         consumers: Option<&ConsumerList>,
     ) -> Option<String> {
         match consumers {
-            None if self.reader.is_none() || !self.info.is_queue() => None,
+            None if self.reader.is_none() || !self.info.settings().is_queue() => None,
             Some(all) => copy.find_stall(self.info.name(), &all.infos),
             None => Some(format!(
                 "the consumers of its upstream {} could not be listed, so it is unknown whether it receives new messages; run `lifeboat triage`",

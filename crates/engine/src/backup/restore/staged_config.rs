@@ -22,6 +22,7 @@ use crate::backup::plan::upload_form::{SizeLimit, lift_size_limit};
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
 use crate::jetstream::Connection;
+use lifeboat_archive::model::config::sources_mut;
 use lifeboat_archive::offline::SourcePositions;
 
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,7 +40,7 @@ pub(super) fn staged_config(
     let mut config = plan.named_config();
     // An interest stream without consumers keeps its retention: servers would remove all of its messages when the
     // retention changes to interest.
-    if plan.text("retention") == Some("interest") && !plan.consumers.is_empty() {
+    if plan.settings().is_interest() && !plan.consumers.is_empty() {
         config.insert(String::from("retention"), Value::from("limits"));
     }
     if plan.lifts_consumer_limit {
@@ -75,8 +76,7 @@ pub(super) fn staged_config(
 
 /// Waits until the sources with a temporary start have used it. Returns the keys of those that have not.
 async fn wait_for_sources(connection: &Connection, plan: &RestorePlan) -> Vec<String> {
-    let sources = plan.config.get("sources").and_then(Value::as_array);
-    let sources = sources.into_iter().flatten();
+    let sources = plan.settings().sources().iter();
     let sources = sources.filter(|source| plan.sources.has_start(source));
     let waiting = Mutex::new(sources.map(SourcePositions::key).collect::<Vec<_>>());
     let _timed_out = until(CONNECT_TIMEOUT, || async {
@@ -101,8 +101,7 @@ async fn wait_for_sources(connection: &Connection, plan: &RestorePlan) -> Vec<St
 
 /// Undoes what [`staged_config`] did for the sources. Those that are still `waiting` keep their start.
 fn release_sources(config: &mut Map<String, Value>, plan: &RestorePlan, waiting: &[String]) {
-    let sources = config.get_mut("sources").and_then(Value::as_array_mut);
-    for source in sources.into_iter().flatten() {
+    for source in sources_mut(config) {
         if !waiting.contains(&SourcePositions::key(source)) {
             plan.sources.remove_start(source);
         }

@@ -235,9 +235,7 @@ impl RestoreJob<'_> {
 
     /// Whether the stream is a mirror or has sources.
     pub(crate) fn is_copy(&self) -> bool {
-        let is_empty = |value: &Value| value.is_null() || value == &json!([]);
-        let has = |key: &str| (self.plan.config.get(key)).is_some_and(|value| !is_empty(value));
-        has("mirror") || has("sources")
+        self.plan.settings().is_copy()
     }
 
     /// Sends the archive with several chunks in flight. Returns the stream as the server has loaded it.

@@ -25,7 +25,7 @@ impl RestoreJob<'_> {
         let misplaced = misplaced.map_err(|error| error.during_comparison(stream));
         // A stream is kept if its comparison did not finish, so it has to be usable. But the server would remove
         // messages of an interest stream whose consumers are missing.
-        let is_interest = self.plan.text("retention") == Some("interest");
+        let is_interest = self.plan.settings().is_interest();
         let is_usable = match &misplaced {
             Ok(_) => true,
             Err(error) => error.is_comparison_incomplete() && !is_interest,

@@ -19,6 +19,7 @@ use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::SubjectGuard;
+use lifeboat_archive::model::config::StreamConfig;
 
 /// How often the unchanged stream is sent, because a rejection can be temporary.
 const UNCHANGED_ATTEMPTS: u32 = 2;
@@ -87,7 +88,7 @@ impl Form {
             Concession::BasicConfig => config.retain(|field, _| BASIC_FIELDS.contains(&&**field)),
             Concession::NoConsumers => {
                 // Without consumers, an interest stream would remove all messages.
-                if self.has_consumers && config.get("retention") == Some(&Value::from("interest")) {
+                if self.has_consumers && StreamConfig::of(config).is_interest() {
                     config.insert(String::from("retention"), Value::from("limits"));
                 }
                 self.has_consumers = false;
@@ -198,9 +199,8 @@ impl RestoreJob<'_> {
         let comparison = job.upload(source, Some(guard)).await?;
         // The plan can have chosen file storage too.
         let mut restored = form.clone();
-        let storage = plan.config.get_key_value("storage");
-        let storage = storage.map(|(field, value)| (field.clone(), value.clone()));
-        restored.config.extend(storage);
+        let storage = Value::from(plan.settings().storage().name());
+        restored.config.insert(String::from("storage"), storage);
         let mut differences = original.differences(&restored);
         differences.extend(comparison.misplaced_consumers);
         differences.extend(comparison.missing_limit);

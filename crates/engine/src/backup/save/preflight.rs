@@ -147,7 +147,7 @@ impl SourceState {
 
     /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.
     pub(crate) fn is_in_memory(&self) -> bool {
-        self.info.config["storage"] == "memory"
+        self.info.settings().is_in_memory()
     }
 }
 

@@ -30,10 +30,10 @@ pub(super) async fn fetch_source_positions(
     info: &StreamInfo,
 ) -> Result<SourcePositions> {
     let mut positions = SourcePositions::default();
-    let sources = info.config["sources"].as_array();
-    let Some(sources) = sources.filter(|_| info.state.last_seq > 0) else {
+    let sources = info.settings().sources();
+    if sources.is_empty() || info.state.last_seq == 0 {
         return Ok(positions);
-    };
+    }
     let stream = info.name();
     let failed = || BackupError::request(format!("reading the sources of stream {stream}"));
     let first = Report::fetch(connection, stream).await.map_err(failed())?;

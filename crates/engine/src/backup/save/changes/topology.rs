@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 
 use super::baseline::Baseline;
 use crate::copies::UpstreamName;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::continuity::{LastCopied, Mark, UpstreamStart};
 use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::offline::{BackupFiles, is_mirror};
@@ -13,7 +14,7 @@ use lifeboat_archive::offline::{BackupFiles, is_mirror};
 impl Baseline {
     /// Returns the stream of the same account that this one mirrors.
     pub fn mirror_of(&self) -> Option<&str> {
-        let upstream = UpstreamName::of(self.topology()?.get("mirror")?)?;
+        let upstream = UpstreamName::of(StreamConfig::of(self.topology()?).mirror()?)?;
         upstream.api.is_none().then_some(upstream.name)
     }
 
@@ -25,12 +26,12 @@ impl Baseline {
 
     /// Adds the positions that a backup has recorded. The assessment reports a damaged file.
     pub(super) fn add_source_positions(&mut self, files: &BackupFiles) {
-        let sources = files
-            .config()
-            .and_then(|one| one.get("sources")?.as_array());
-        let Some(sources) = sources else { return };
+        let config = files.config().map(StreamConfig::of);
+        let Some(config) = config.filter(|config| config.has_sources()) else {
+            return;
+        };
         let recorded = files.source_positions().unwrap_or_default();
-        for source in sources {
+        for source in config.sources() {
             if let Some((name, position)) = UpstreamName::of(source).zip(recorded.get(source)) {
                 let own = self.holdings.copied.entry(name.header_key()).or_default();
                 *own = position.max(*own);

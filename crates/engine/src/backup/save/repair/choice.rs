@@ -56,7 +56,7 @@ pub(crate) fn is_queue(config: &Map<String, Value>) -> bool {
 /// Whether a consumer may have finished a job of this queue since it had the state `earlier`.
 pub(crate) fn may_have_finished_jobs(earlier: &StreamState, now: &StreamInfo) -> bool {
     let version = now.reported_version();
-    let is_shared = now.config["retention"] == "interest" && now.state.consumer_count > 1;
+    let is_shared = now.settings().is_interest() && now.state.consumer_count > 1;
     removals(earlier) != removals(&now.state)
         || is_shared
         || version.is_none_or(|version| version < REMOVES_DURING_SNAPSHOTS_SINCE)

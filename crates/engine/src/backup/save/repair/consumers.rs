@@ -10,6 +10,7 @@ use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::jetstream::{Connection, ConsumerInfo};
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{SubjectPattern, filter_subjects};
 use lifeboat_archive::offline::SaveReason;
 use lifeboat_archive::{ArchiveFormat, Consumer, Scan};
@@ -22,7 +23,7 @@ pub(crate) async fn repair_consumers(
     remarks: &mut Remarks,
 ) -> Result<()> {
     let mut rejected = Vec::new();
-    if received.config["retention"] == "workqueue" {
+    if StreamConfig::of(&received.config).is_work_queue() {
         rejected = find_rejected(&before.consumers.infos, received.scan.format, remarks);
     }
     (before.consumers.infos).retain(|info| !rejected.contains(&info.name));

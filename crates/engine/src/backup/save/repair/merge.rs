@@ -13,6 +13,7 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::backup::sizes::counted_bytes;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{
     BackupFiles, BackupMethod, Metadata, RewriteOptions, RewriteSource,
@@ -125,10 +126,7 @@ impl<'a> Repair<'a> {
     }
 
     async fn excess_bytes(&self, limit: u64) -> Result<Sequences> {
-        let is_in_memory = self
-            .config
-            .get("storage")
-            .is_some_and(|kind| kind == "memory");
+        let is_in_memory = StreamConfig::of(&self.config).is_in_memory();
         let size = move |message: &Message<'_>| counted_bytes(message, is_in_memory);
         let total = self.fold(0, move |total: &mut u64, message| {
             *total += size(message);
