@@ -136,7 +136,7 @@ async fn run_servers(command: Servers) -> Outcome {
     match command {
         Servers::List { json } => servers::list(json),
         Servers::Fetch { versions } => unless_interrupted(servers::fetch(&versions)).await,
-        Servers::Compare(options) => unless_interrupted(drill::compare::run(*options)).await,
+        Servers::Compare(options) => Box::pin(drill::compare::run(*options)).await,
     }
 }
 

@@ -3,11 +3,14 @@
 use std::path::Path;
 
 use lifeboat_archive::model::count;
-use lifeboat_compare::{Comparison, Difference, Rank, Request, Side, Tally};
+use lifeboat_compare::{Answer, Comparison, Difference, Rank, Request, Side, Step, Tally};
 use lifeboat_engine::jetstream::quote;
 use serde_json::{Value, json};
 
 use crate::model::quote_path;
+
+const FEW_SEQUENCES: u64 = 500;
+const CUT_SHORT: &str = "The time limit has ended the shrinking, so fewer steps may suffice.";
 
 pub(crate) fn headline(tally: Tally, differences: usize) -> String {
     format!(
@@ -17,7 +20,7 @@ pub(crate) fn headline(tally: Tally, differences: usize) -> String {
     )
 }
 
-pub(crate) fn text(comparison: &Comparison) -> String {
+pub(crate) fn text(comparison: &Comparison, sides: &[Side; 2]) -> String {
     let mut lines = vec![headline(comparison.tally, comparison.differences.len())];
     for (difference, number) in comparison.differences.iter().zip(1..) {
         lines.push(format!("\n{number}. {}", title(difference)));
@@ -28,29 +31,30 @@ pub(crate) fn text(comparison: &Comparison) -> String {
         );
         lines.extend(answers(difference).map(|answer| format!("   {answer}")));
         if difference.is_cut_short {
-            lines.push(String::from(
-                "   A longer --time-limit can shrink this sequence further.",
-            ));
+            lines.push(format!("   {CUT_SHORT}"));
         }
     }
+    if comparison.differences.is_empty() && !comparison.steps.is_empty() {
+        lines.push(String::new());
+        lines.extend(
+            comparison
+                .steps
+                .iter()
+                .flat_map(|step| transcript(step, sides)),
+        );
+    }
 
-    if comparison.tally.unrepeatable > 0 {
-        lines.push(format!(
-            "\nIn {}, the answers differed, but not again when repeated.",
-            count(comparison.tally.unrepeatable, "sequence")
-        ));
-    }
-    if comparison.tally.failed > 0 {
-        lines.push(format!(
-            "\nIn {}, both sides stopped responding.",
-            count(comparison.tally.failed, "sequence")
-        ));
-    }
-    if let Some(error) = &comparison.stopped_by {
-        lines.push(format!("\nThe search ended early: {error}"));
-    }
+    lines.extend(
+        caveats(comparison)
+            .iter()
+            .map(|caveat| format!("\n{caveat}")),
+    );
+
     if !comparison.intended.is_empty() {
-        lines.push(String::from("\nIntended, and so not compared:"));
+        lines.push(String::from(match comparison.steps.is_empty() {
+            true => "\nIntended, and so not compared:",
+            false => "\nThese intended differences can apply:",
+        }));
         lines.extend(
             comparison
                 .intended
@@ -59,6 +63,98 @@ pub(crate) fn text(comparison: &Comparison) -> String {
         );
     }
     lines.join("\n")
+}
+
+/// Returns the reasons to trust the result less.
+fn caveats(comparison: &Comparison) -> Vec<String> {
+    let Tally {
+        sequences,
+        unrepeatable,
+        failed,
+    } = comparison.tally;
+    let mut caveats = Vec::new();
+    if unrepeatable > 0 {
+        caveats.push(format!(
+            "In {}, the answers differed, but not again when repeated.",
+            count(unrepeatable, "sequence")
+        ));
+    }
+    if failed > 0 {
+        caveats.push(format!(
+            "In {}, both sides stopped responding.",
+            count(failed, "sequence")
+        ));
+    }
+    if let Some(step) = comparison
+        .futile_step()
+        .filter(|_| comparison.differences.is_empty())
+    {
+        caveats.push(format!(
+            "The result is unknown, because this step had no effect on either side: {}",
+            step.operation
+        ));
+    }
+    if let Some(error) = &comparison.stopped_by {
+        caveats.push(format!("The search ended early: {error}"));
+    }
+    if comparison.steps.is_empty() && sequences < FEW_SEQUENCES {
+        caveats.push(format!("Fewer than {FEW_SEQUENCES} sequences can miss even frequent differences. Raise --time-limit."));
+    }
+    caveats
+}
+
+/// Returns an operation with the answer of both sides, or with that of each side if they disagree.
+fn transcript(step: &Step, sides: &[Side; 2]) -> Vec<String> {
+    let [left, right] = &step.answers;
+    let differing = left.differing_facts(right);
+    if differing.is_empty() {
+        return vec![format!("  {}: {}", step.operation, summary(left))];
+    }
+
+    let lines = sides.iter().zip(&step.answers).map(|(side, answer)| {
+        let facts = differing.iter().map(|fact| {
+            format!(
+                "{fact} {}",
+                answer
+                    .facts
+                    .get(*fact)
+                    .map_or_else(|| String::from("none"), Value::to_string)
+            )
+        });
+        format!(
+            "    {}: {}",
+            side.name,
+            with_remark(Vec::from_iter(facts).join(", "), &answer.remark)
+        )
+    });
+    [format!("  {}", step.operation)]
+        .into_iter()
+        .chain(lines)
+        .collect()
+}
+
+fn summary(answer: &Answer) -> String {
+    match (answer.error(), answer.sequences()) {
+        (Some(error), _) => rejection(error, &answer.remark),
+        (None, Some(sequences)) => with_remark(sequences.to_string(), &answer.remark),
+        (None, None) => String::from("ok"),
+    }
+}
+
+fn rejection(error: &Value, remark: &str) -> String {
+    match error {
+        Value::String(status) => with_remark(status.clone(), remark),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
+            with_remark(format!("error {error}"), remark)
+        }
+    }
+}
+
+fn with_remark(text: String, remark: &str) -> String {
+    match remark.is_empty() {
+        true => text,
+        false => format!("{text}, {remark}"),
+    }
 }
 
 pub(crate) fn json(comparison: &Comparison, sides: &[Side; 2], seed: u64) -> Value {
@@ -105,12 +201,13 @@ pub(super) fn answers(difference: &Difference) -> [String; 2] {
     [0, 1].map(|side| {
         let answer = match (mismatch.rank, &mismatch.values[side]) {
             (Rank::Errors, Value::Null) => String::from("success"),
-            (Rank::Errors, Value::String(status)) => format!("{status} {}", mismatch.remarks[side]),
-            (Rank::Errors, code) => format!("error {code}, {}", mismatch.remarks[side]),
+            (Rank::Errors, error) => rejection(error, &mismatch.remarks[side]),
             (Rank::Messages | Rank::Counters, Value::Null) => String::from("none"),
-            (Rank::Messages | Rank::Counters, value) => value.to_string(),
+            (Rank::Messages | Rank::Counters, value) => {
+                with_remark(value.to_string(), &mismatch.remarks[side])
+            }
         };
-        format!("{}: {}", difference.sides[side].name, answer.trim_end())
+        format!("{}: {answer}", difference.sides[side].name)
     })
 }
 
@@ -140,11 +237,14 @@ pub(crate) fn bug_report(difference: &Difference) -> String {
     }
 
     let [left, right] = answers(difference);
-    let setups = difference
+    let mut setups = difference
         .sides
         .each_ref()
         .map(|side| format!("- `{}` is {}, {}.", side.name, side.server, side.conditions))
         .join("\n");
+    if difference.is_cut_short {
+        setups.extend(["\n\n", CUT_SHORT]);
+    }
     format!(
         "# {}\n\n{setups}\n\nSend these requests to an account without streams:\n\n```sh\n{}\n```\n\nThe last step shows the difference (`{}`):\n\n```text\n{left}\n{right}\n```\n",
         title(difference),

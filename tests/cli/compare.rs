@@ -1,9 +1,12 @@
 //! `servers compare` finds, shrinks, saves and replays differences between real servers.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 
 use lifeboat_compare::{Regression, SavedDifference, Side, replay};
 use lifeboat_harness::ServerRequest;
+use rustix::process::{Pid, Signal, kill_process};
 use semver::Version;
 use serde_json::{Value, json};
 
@@ -15,6 +18,12 @@ fn compare(lifeboat: &Lifeboat, arguments: &str) -> Called {
             .into_iter()
             .chain(arguments.split(' ')),
     ))
+}
+
+fn replay_file(saved: &Value) -> Called {
+    let lifeboat = Lifeboat::new();
+    lifeboat.scenario("saved.json", &saved.to_string());
+    compare(&lifeboat, "--replay saved.json")
 }
 
 fn copy_sample(lifeboat: &Lifeboat) -> String {
@@ -193,6 +202,93 @@ async fn a_stream_that_stops_responding_is_a_regression() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn an_interrupted_search_reports_what_it_has_found() {
+    let lifeboat = Lifeboat::new();
+    let arguments = "servers compare 2.14.1 2.14.6 --time-limit 8m --seed 1 -j 2 --out found";
+    let mut command = lifeboat.command(&Vec::from_iter(arguments.split(' ')));
+    let mut child = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
+    let has_difference =
+        |line: &str| line.contains(" difference") && !line.contains(" 0 difference");
+    assert!(progress.any(|line| has_difference(&line.unwrap())));
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+
+    let output = child.wait_with_output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(130), "{text}");
+    assert!(
+        text.contains("\n1. ") && text.contains("ended early: interrupted"),
+        "{text}"
+    );
+    let _replayed = compare(&lifeboat, "--replay found/1.json").expect_code(10);
+}
+
+#[rstest::rstest]
+#[case::equal_answers(json!({}), json!({ "do": "publish" }), 0, "publish: [1]")]
+#[case::no_stream(json!({ "retention": "workque" }), json!({ "do": "publish" }), 11, "no effect on either side: create_stream")]
+#[case::other_subject(json!({}), json!({ "do": "publish", "subject": "orders" }), 11, "no effect on either side: publish")]
+#[case::no_consumer(json!({}), json!({ "do": "fetch" }), 11, "fetch: skipped, there is no consumer C1")]
+fn a_replay_shows_its_answers_and_needs_steps_with_an_effect(
+    #[case] mut create: Value,
+    #[case] operation: Value,
+    #[case] code: i32,
+    #[case] line: &str,
+) {
+    create["do"] = json!("create_stream");
+    let saved = json!({ "sides": ["2.15.1", "2.15.1"], "operations": [create, operation] });
+
+    let text = replay_file(&saved).expect_code(code).stdout;
+    assert!(text.contains(line), "{text}");
+}
+
+#[test]
+fn a_replay_reports_each_kind_of_answer_that_differs() {
+    let saved = json!({
+        "sides": ["2.14.1", "2.14.6"],
+        "operations": [
+            { "do": "create_stream" },
+            { "do": "publish", "count": 2 },
+            { "do": "update_stream", "max_msgs_per_subject": 1 },
+            { "do": "get", "seq": 1 },
+            { "do": "read_all" },
+        ],
+    });
+
+    let text = replay_file(&saved).expect_code(10).stdout;
+    assert!(text.starts_with("1 sequence, 2 differences"), "{text}");
+}
+
+#[test]
+fn a_replay_says_that_a_restore_has_answered_like_a_restart() {
+    let publish = json!({ "do": "publish", "Nats-Msg-Id": "x" });
+    let saved = json!({
+        "sides": ["2.12.8", "2.12.8,restore"],
+        "operations": [
+            { "do": "create_stream", "max_msgs": 1 },
+            publish,
+            { "do": "publish" },
+            { "do": "interrupt" },
+            publish,
+        ],
+    });
+
+    let text = replay_file(&saved).expect_code(0).stdout;
+    for line in [
+        "2.12.8: sequences [1], duplicate",
+        "2.12.8,restore: sequences [3]",
+        "like a restarted one",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+#[test]
 fn wrong_input_is_explained() {
     let lifeboat = Lifeboat::new();
     let sample = copy_sample(&lifeboat);
@@ -211,6 +307,24 @@ fn wrong_input_is_explained() {
             "\"publish\",\"size\":1e9",
             2,
             "operation 2: `size`",
+        ),
+        (
+            "max_msgs_per",
+            "max_mgs_per",
+            2,
+            "update_stream has no field `max_mgs_per_subject`",
+        ),
+        (
+            "\"publish\"",
+            "\"publish\",\"payload\":1",
+            2,
+            "publish has no field `payload`",
+        ),
+        (
+            "\"create_stream\"",
+            "\"create_stream\",\"name\":\"A\"",
+            2,
+            "remove `name`",
         ),
         ("\"format\": 1", "\"format\": 2", 16, "sample.json"),
     ] {

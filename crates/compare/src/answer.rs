@@ -11,16 +11,21 @@ use crate::operation::Operation;
 pub(crate) const ERROR: &str = "error";
 /// The error of an operation after which a side does not respond, or that Lifeboat could not carry out.
 pub(crate) const FAILED: &str = "failed";
+/// The error of an operation that was not sent, because no server would respond.
+pub(crate) const SKIPPED: &str = "skipped";
+/// The status of a request that no stream listens to.
+const NO_RESPONDERS: &str = "503";
 pub(crate) const SEQUENCES: &str = "sequences";
 pub(crate) const CONTENT: &str = "content";
 
 /// The answer to one operation.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Answer {
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct Answer {
     /// What is compared, by names such as `sequences` or `state.bytes`.
-    pub(crate) facts: BTreeMap<String, Value>,
-    /// The words of an error. Releases change them freely.
-    pub(crate) remark: String,
+    pub facts: BTreeMap<String, Value>,
+    /// Words that are not compared, such as those of an error. Releases change them freely.
+    pub remark: String,
+    #[serde(skip)]
     pub(crate) requests: Vec<Request>,
 }
 
@@ -64,6 +69,20 @@ impl Answer {
         remark.clone_into(&mut self.remark);
     }
 
+    pub fn error(&self) -> Option<&Value> {
+        self.facts.get(ERROR)
+    }
+
+    pub fn sequences(&self) -> Option<&Value> {
+        self.facts.get(SEQUENCES)
+    }
+
+    /// Whether the operation names a subject or a consumer that does not exist.
+    pub(crate) fn has_no_target(&self) -> bool {
+        let status = self.error().and_then(Value::as_str);
+        status.is_some_and(|status| status == SKIPPED || status.starts_with(NO_RESPONDERS))
+    }
+
     pub(crate) fn has_failed(&self) -> bool {
         self.facts.get(ERROR).is_some_and(|error| error == FAILED)
     }
@@ -83,7 +102,7 @@ impl Answer {
     }
 
     /// An error explains other sequences, and these explain everything else.
-    fn differing_facts<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
+    pub fn differing_facts<'a>(&'a self, other: &'a Self) -> Vec<&'a str> {
         let differs = |fact: &&str| self.facts.get(*fact) != other.facts.get(*fact);
         if let Some(cause) = [ERROR, SEQUENCES, CONTENT].into_iter().find(differs) {
             return vec![cause];

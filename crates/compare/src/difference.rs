@@ -1,13 +1,16 @@
 //! A repeated and shrunk mismatch, and the file in which it is saved.
 
+use lifeboat_archive::model::config::ConfigKind;
+use lifeboat_archive::model::did_you_mean;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::answer::Mismatch;
 use crate::client::Request;
-use crate::operation::{Kind, Operation};
+use crate::operation::{Kind, Operation, STREAM, TARGETS, is_header};
 use crate::side::Side;
+use crate::vocabulary::VOCABULARY;
 
 const MAX_OPERATIONS: usize = 1000;
 const LIMITS: [(&str, usize); 2] = [("count", 1000), ("size", 100_000)];
@@ -85,11 +88,41 @@ impl SavedDifference {
             ));
         }
         for (index, operation) in saved.operations.iter().enumerate() {
-            check_fields(operation)
+            check_names(operation)
+                .and_then(|()| check_fields(operation))
                 .map_err(|reason| format!("operation {}: {reason}", index + 1))?;
         }
         Ok(saved)
     }
+}
+
+/// Many servers ignore a misspelled field, and then agree. A field that resembles no known one may be new, and is sent.
+fn check_names(operation: &Operation) -> Result<(), String> {
+    let kind = operation.kind;
+    let mut known = Vec::from_iter(VOCABULARY.fields_of(kind).chain(TARGETS));
+    if matches!(kind, Kind::CreateStream | Kind::UpdateStream) {
+        known.extend(ConfigKind::Stream.field_names());
+    } else if matches!(kind, Kind::CreateConsumer | Kind::UpdateConsumer) {
+        known.extend(ConfigKind::Consumer.field_names());
+    } else if kind.publishes() {
+        known.extend(VOCABULARY.fields_of(Kind::Publish));
+    }
+    // Their fields are no part of a request.
+    let has_only_own_fields = kind.publishes() || kind == Kind::Ack;
+
+    for field in operation.fields.keys() {
+        if field == "name" || field == "durable_name" {
+            return Err(format!(
+                "remove `{field}`: the stream is always {STREAM}, and `consumer` names a consumer"
+            ));
+        }
+        let is_known = known.contains(&field.as_str()) || kind.publishes() && is_header(field);
+        let hint = did_you_mean(field, &known);
+        if !is_known && (has_only_own_fields || !hint.is_empty()) {
+            return Err(format!("{kind} has no field `{field}`{hint}"));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the fields that Lifeboat uses itself. The server judges the others.

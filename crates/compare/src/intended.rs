@@ -1,11 +1,13 @@
 //! Reads `intended.toml`, which explains its fields, and selects the entries for two sides.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 
-use crate::pattern::Pattern;
+use crate::answer::Mismatch;
+use crate::pattern::{Ingredients, Pattern};
 use crate::side::Side;
 
 static FILE: LazyLock<File> = LazyLock::new(|| {
@@ -33,26 +35,45 @@ struct Entry {
 }
 
 /// What is not compared between two sides.
-#[derive(Default)]
-pub(crate) struct Intended {
-    pub(crate) patterns: Vec<Pattern>,
-    /// Whether both sides acknowledge their open deliveries before an interruption.
-    pub(crate) settles: bool,
-    pub(crate) reasons: Vec<String>,
-}
+pub(crate) struct Intended(Vec<&'static Entry>);
 
 impl Intended {
     pub(crate) fn between(sides: &[Side; 2]) -> Self {
-        let mut intended = Self::default();
-        for entry in FILE.intended.iter().filter(|entry| entry.applies_to(sides)) {
-            if entry.settles {
-                intended.settles = true;
-            } else {
-                intended.patterns.push(entry.pattern.clone());
-            }
-            intended.reasons.push(entry.reason.clone());
-        }
-        intended
+        Self(
+            FILE.intended
+                .iter()
+                .filter(|entry| entry.applies_to(sides))
+                .collect(),
+        )
+    }
+
+    /// Whether both sides acknowledge their open deliveries before an interruption.
+    pub(crate) fn settles(&self) -> bool {
+        self.0.iter().any(|entry| entry.settles)
+    }
+
+    pub(crate) fn patterns(&self) -> Vec<Pattern> {
+        let entries = self.0.iter().filter(|entry| !entry.settles);
+        entries.map(|entry| entry.pattern.clone()).collect()
+    }
+
+    pub(crate) fn ignores(&self, ingredients: &Ingredients, mismatch: &Mismatch) -> bool {
+        self.0
+            .iter()
+            .any(|entry| entry.pattern.ignores(ingredients, mismatch))
+    }
+
+    pub(crate) fn reasons(&self) -> BTreeSet<String> {
+        self.0.iter().map(|entry| entry.reason.clone()).collect()
+    }
+
+    /// Returns only the reasons that can apply to a sequence with these ingredients.
+    pub(crate) fn reasons_for(&self, ingredients: &Ingredients) -> BTreeSet<String> {
+        let entries = self
+            .0
+            .iter()
+            .filter(|entry| entry.pattern.fits(ingredients));
+        entries.map(|entry| entry.reason.clone()).collect()
     }
 }
 

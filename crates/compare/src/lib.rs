@@ -12,6 +12,7 @@
 
 mod answer;
 mod client;
+mod comparison;
 mod difference;
 mod draw;
 mod intended;
@@ -20,6 +21,7 @@ mod operation;
 mod pair;
 mod pattern;
 mod reduce;
+mod replay;
 mod restore;
 mod search;
 mod server;
@@ -28,12 +30,14 @@ mod side;
 mod vocabulary;
 mod witness;
 
-pub use answer::{Mismatch, Rank};
+pub use answer::{Answer, Mismatch, Rank};
 pub use client::Request;
+pub use comparison::{Comparison, Step, Tally};
 pub use difference::{Difference, Regression, SavedDifference};
 pub use draw::Template;
 pub use operation::Operation;
-pub use search::{Comparison, Search, Tally, replay};
+pub use replay::replay;
+pub use search::Search;
 pub use side::{Conditions, Side};
 
 /// Why a side could not be started or used. What a server responds is an answer, and never an error.

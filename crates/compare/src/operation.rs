@@ -15,7 +15,7 @@ pub(crate) const STREAM: &str = "S";
 pub(crate) const COPY: &str = "COPY";
 pub(crate) const CONSUMERS: [&str; 2] = ["C1", "C2"];
 /// The fields that select the target of a request, and are not sent.
-const TARGETS: [&str; 2] = ["stream", "consumer"];
+pub(crate) const TARGETS: [&str; 2] = ["stream", "consumer"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -78,6 +78,13 @@ impl Kind {
         )
     }
 
+    pub(crate) fn publishes(self) -> bool {
+        matches!(
+            self,
+            Self::Publish | Self::PublishBatch | Self::PublishTimed
+        )
+    }
+
     pub(crate) fn creates_copy(self) -> bool {
         matches!(self, Self::CreateMirror | Self::CreateSource)
     }
@@ -127,6 +134,10 @@ impl Operation {
             (
                 self.kind == Kind::Fetch && requests.is_empty(),
                 "Subscribe to the consumer's deliver_subject for a moment.",
+            ),
+            (
+                self.kind == Kind::Fetch,
+                "A reply subject ends with: delivery count, sequence, consumer_seq, time, num_pending.",
             ),
             (
                 self.kind == Kind::Interrupt,

@@ -14,6 +14,8 @@ const CONFIRMATIONS: usize = 5;
 /// A sequence that waits for timeouts is repeated less often, so that the search ends near its time limit.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(20);
 
+pub(crate) const LIKE_A_RESTART: &str = "A restored stream can answer like a restarted one, which has lost the ids of deleted messages, for example.";
+
 pub(crate) struct Pair {
     servers: [Server; 2],
     pub(crate) sides: [Side; 2],
@@ -35,7 +37,7 @@ impl Pair {
                         ..side.conditions
                     }
         };
-        let settles = Intended::between(sides).settles;
+        let settles = Intended::between(sides).settles();
         let mut settled_sides = sides.clone();
         for side in &mut settled_sides {
             side.conditions.settles = settles;
@@ -51,6 +53,30 @@ impl Pair {
         }
     }
 
+    pub(crate) fn has_restorer(&self) -> bool {
+        self.restorer.is_some()
+    }
+
+    /// Returns the answers of the last run.
+    pub(crate) fn answers(&self) -> &[Vec<Answer>; 2] {
+        &self.answers
+    }
+
+    /// Runs a sequence once.
+    pub(crate) async fn mismatches(
+        &mut self,
+        sequence: &[Operation],
+        pace: Pace,
+    ) -> Result<Vec<Mismatch>> {
+        let [left, right] = &mut self.servers;
+        let answers = tokio::try_join!(
+            Box::pin(left.run(sequence, self.sides[0].conditions, pace)),
+            Box::pin(right.run(sequence, self.sides[1].conditions, pace))
+        )?;
+        self.answers = answers.into();
+        Ok(mismatches(sequence, &self.answers[0], &self.answers[1]))
+    }
+
     /// Returns the most serious mismatch of those that are wanted.
     pub(crate) async fn compare(
         &mut self,
@@ -58,18 +84,9 @@ impl Pair {
         pace: Pace,
         is_wanted: impl Fn(&Mismatch) -> bool,
     ) -> Result<Option<Mismatch>> {
-        let [left, right] = &mut self.servers;
-        let answers = tokio::try_join!(
-            Box::pin(left.run(sequence, self.sides[0].conditions, pace)),
-            Box::pin(right.run(sequence, self.sides[1].conditions, pace))
-        )?;
-        self.answers = answers.into();
-
-        let mut found = mismatches(sequence, &self.answers[0], &self.answers[1]);
+        let mut found = self.mismatches(sequence, pace).await?;
         found.retain(is_wanted);
-        if let Some(side) = self.restorer.filter(|_| !found.is_empty()) {
-            self.excuse_by_restart(side, sequence, &mut found).await?;
-        }
+        self.excuse_by_restart(sequence, &mut found).await?;
         Ok(found.into_iter().min_by_key(|mismatch| mismatch.rank))
     }
 
@@ -81,13 +98,16 @@ impl Pair {
     }
 
     /// A server forgets some things whenever it loads a stream, such as the ids of deleted messages. No backup has them,
-    /// so a restored stream may also answer like a restarted one.
-    async fn excuse_by_restart(
+    /// so a restored stream may also answer like a restarted one. Returns whether that has removed a mismatch.
+    pub(crate) async fn excuse_by_restart(
         &mut self,
-        side: usize,
         sequence: &[Operation],
         found: &mut Vec<Mismatch>,
-    ) -> Result<()> {
+    ) -> Result<bool> {
+        let Some(side) = self.restorer.filter(|_| !found.is_empty()) else {
+            return Ok(false);
+        };
+
         let restart = Conditions {
             interruption: Some(Interruption::Restart),
             in_memory: false,
@@ -101,12 +121,13 @@ impl Pair {
         }
 
         let control = Box::pin(self.servers[side].run(&on_disk, restart, Pace::Careful)).await?;
+        let before = found.len();
         found.retain(|mismatch| {
             control
                 .get(mismatch.place)
                 .is_none_or(|answer| !answer.equals_side(mismatch, side))
         });
-        Ok(())
+        Ok(found.len() < before)
     }
 
     /// Whether both sides give the same two answers in each of several more runs.

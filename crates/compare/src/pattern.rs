@@ -83,7 +83,7 @@ impl Pattern {
         pattern
     }
 
-    fn fits(&self, ingredients: &Ingredients) -> bool {
+    pub(crate) fn fits(&self, ingredients: &Ingredients) -> bool {
         self.needs
             .iter()
             .all(|names| ingredients.iter().any(|ingredient| names.has(ingredient)))

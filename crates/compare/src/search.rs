@@ -5,20 +5,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use serde::Serialize;
+
 use tokio::task::JoinSet;
 
-use crate::Result;
 use crate::answer::Mismatch;
-use crate::difference::{Difference, SavedDifference};
+use crate::comparison::{Comparison, Tally};
+use crate::difference::Difference;
 use crate::draw::{Generator, Template};
 use crate::intended::Intended;
 use crate::operation::Operation;
-use crate::pair::Pair;
+use crate::pair::{LIKE_A_RESTART, Pair};
 use crate::pattern::{Pattern, avoid, ingredients};
 use crate::reduce::Reduction;
 use crate::server::Pace;
 use crate::side::Side;
+use crate::{Error, Result};
 
 /// How long a reduction may continue after the time limit.
 const OVERTIME: Duration = Duration::from_secs(20);
@@ -36,28 +37,6 @@ pub struct Search {
     pub workers: usize,
     /// Without templates, the configurations are drawn too.
     pub templates: Vec<Template>,
-}
-
-#[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct Tally {
-    pub sequences: u64,
-    /// The sequences whose mismatch did not repeat.
-    pub unrepeatable: u64,
-    /// The sequences that neither side has finished.
-    pub failed: u64,
-}
-
-#[derive(Debug, Default, Serialize)]
-pub struct Comparison {
-    #[serde(flatten)]
-    pub tally: Tally,
-    /// The most serious and the shortest ones come first.
-    pub differences: Vec<Difference>,
-    /// The intended differences, which were not compared.
-    pub intended: BTreeSet<String>,
-    /// The error that has ended the search early, such as a server that did not start.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stopped_by: Option<String>,
 }
 
 /// What the workers share.
@@ -83,16 +62,14 @@ struct Worker {
     intended: Vec<Pattern>,
 }
 
-impl Tally {
-    /// Whether the sides have agreed in most sequences, if there is no difference.
-    pub fn is_conclusive(self) -> bool {
-        (self.unrepeatable + self.failed) * 2 < self.sequences
-    }
-}
-
 impl Search {
     /// `on_progress` also gets the number of differences so far.
-    pub async fn run(self, on_progress: impl Fn(Tally, usize)) -> Result<Comparison> {
+    /// After an `interruption`, the result has the differences that were complete.
+    pub async fn run(
+        self,
+        on_progress: impl Fn(Tally, usize),
+        interruption: impl Future<Output = ()>,
+    ) -> Result<Comparison> {
         let board = Arc::new(Board {
             deadline: Instant::now() + self.time_limit,
             max_sequences: self.max_sequences,
@@ -110,19 +87,21 @@ impl Search {
         for sides in pairs.take(self.workers.max(self.pairs.len())) {
             workers.spawn(Worker::new(&board, sides, &templates).work());
         }
-        let error = loop {
-            match tokio::time::timeout(PROGRESS_EVERY, workers.join_next()).await {
-                Ok(Some(outcome)) => {
-                    if let Err(error) = outcome? {
-                        break Some(error);
+        let work = async {
+            loop {
+                match tokio::time::timeout(PROGRESS_EVERY, workers.join_next()).await {
+                    Ok(Some(outcome)) => outcome??,
+                    Ok(None) => return Ok::<_, Error>(()),
+                    Err(_) => {
+                        let comparison = &board.state().comparison;
+                        on_progress(comparison.tally, comparison.differences.len());
                     }
                 }
-                Ok(None) => break None,
-                Err(_) => {
-                    let comparison = &board.state().comparison;
-                    on_progress(comparison.tally, comparison.differences.len());
-                }
             }
+        };
+        let error = tokio::select! {
+        outcome = work => outcome.err(),
+        () = interruption => Some("interrupted".into()),
         };
         workers.shutdown().await;
 
@@ -139,18 +118,21 @@ impl Search {
 impl Worker {
     fn new(board: &Arc<Board>, sides: &[Side; 2], templates: &Arc<[Template]>) -> Self {
         let intended = Intended::between(sides);
-        board.state().comparison.intended.extend(intended.reasons);
+        let pair = Pair::new(sides);
+        let mut reasons = intended.reasons();
+        reasons.extend(pair.has_restorer().then(|| LIKE_A_RESTART.to_owned()));
+        board.state().comparison.intended.extend(reasons);
 
         let is_interrupted = |side: &Side| side.conditions.interruption.is_some();
         Self {
             board: Arc::clone(board),
-            pair: Pair::new(sides),
+            pair,
             generator: Generator {
                 oldest: sides[0].release().min(sides[1].release()),
                 interrupts: sides.iter().any(is_interrupted),
                 templates: Arc::clone(templates),
             },
-            intended: intended.patterns,
+            intended: intended.patterns(),
         }
     }
 
@@ -293,40 +275,4 @@ fn group(mut differences: Vec<Difference>) -> Vec<Difference> {
         !is_variant
     });
     differences
-}
-
-/// Runs a saved sequence. Only if its own answer is equal now, another one can be the difference.
-pub async fn replay(sides: &[Side; 2], saved: SavedDifference) -> Result<Comparison> {
-    let SavedDifference {
-        answer, operations, ..
-    } = saved;
-    let intended = Intended::between(sides);
-    let ingredients = ingredients(&operations);
-    let is_wanted = |mismatch: &Mismatch| {
-        let mut patterns = intended.patterns.iter();
-        !patterns.any(|pattern| pattern.ignores(&ingredients, mismatch))
-    };
-
-    let mut pair = Pair::new(sides);
-    let mut mismatch = pair
-        .compare(&operations, Pace::Careful, |mismatch| {
-            Some(&mismatch.answer) == answer.as_ref()
-        })
-        .await?;
-    if mismatch.is_none() {
-        mismatch = pair.compare(&operations, Pace::Careful, is_wanted).await?;
-    }
-
-    let mut comparison = Comparison::default();
-    comparison.tally.sequences = 1;
-    if let Some(mismatch) = mismatch {
-        comparison.differences.extend(
-            pair.confirm(operations[..=mismatch.place].to_vec(), mismatch)
-                .await?,
-        );
-        comparison.tally.unrepeatable = comparison.differences.is_empty().into();
-    } else {
-        comparison.tally.failed = pair.have_both_failed().into();
-    }
-    Ok(comparison)
 }

@@ -8,7 +8,6 @@ use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use crate::Result;
 use crate::answer::{Answer, FAILED};
 use crate::client::Client;
 use crate::leftovers::StreamDirectories;
@@ -16,6 +15,7 @@ use crate::operation::{Kind, Operation};
 use crate::restore::Backups;
 use crate::session::Session;
 use crate::side::{Conditions, Interruption, Route};
+use crate::{Error, Result};
 
 const READY_WITHIN: Duration = Duration::from_secs(30);
 const OPERATION_WITHIN: Duration = Duration::from_secs(60);
@@ -91,13 +91,7 @@ impl Server {
                 .unwrap_or_else(|elapsed| Err(elapsed.into()));
             let mut answer = run.session.take_answer();
             if let Err(error) = outcome {
-                let exit = run.cluster.check_alive().await.err();
-                answer.reject(
-                    FAILED,
-                    exit.as_ref()
-                        .and_then(|exit| exit.panic())
-                        .unwrap_or(&error.to_string()),
-                );
+                answer.reject(FAILED, &describe_failure(run.cluster, &error).await);
                 answers.push(answer);
                 return Ok(answers);
             }
@@ -208,6 +202,25 @@ impl<'a> Run<'a> {
         let client = Client::connect(*self.address, self.cluster.credentials()).await?;
         Ok(self.session.resume(client).await?)
     }
+}
+
+/// A timeout alone looks like a busy machine, so the server's own words are added.
+async fn describe_failure(cluster: &Cluster, error: &Error) -> String {
+    let exit = cluster.check_alive().await.err();
+    if let Some(panic) = exit.as_ref().and_then(|exit| exit.panic()) {
+        return panic.to_owned();
+    }
+
+    for node in cluster.nodes() {
+        let log = node.log().await.unwrap_or_default();
+        if let Some((_, line)) = log.lines().rev().find_map(|line| line.split_once("[ERR] ")) {
+            return format!(
+                "{error}; the last error in the log of {}: {line}",
+                node.name()
+            );
+        }
+    }
+    error.to_string()
 }
 
 async fn start_nodes(cluster: &Cluster) -> Result<SocketAddr> {

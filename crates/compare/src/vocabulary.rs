@@ -55,6 +55,13 @@ impl FieldRow {
 }
 
 impl Vocabulary {
+    /// Returns the fields that are drawn for an operation.
+    pub(crate) fn fields_of(&self, kind: Kind) -> impl Iterator<Item = &str> {
+        let rows = self.fields.iter().filter(move |row| row.of.contains(&kind));
+        rows.flat_map(|row| row.with.keys().chain([&row.name]))
+            .map(String::as_str)
+    }
+
     /// Whether the texts of a field are choices with different effects, like those of `retention`, and unlike subjects.
     pub(crate) fn has_choices(&self, field: &str) -> bool {
         self.fields

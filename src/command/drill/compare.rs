@@ -3,15 +3,19 @@
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
+use std::time::Instant;
 
+use futures_util::FutureExt as _;
 use lifeboat_archive::model::decode_text;
 use lifeboat_check::format::check_format_up_to;
 use lifeboat_compare::{Comparison, Difference, SavedDifference, Search, Side, replay};
+use lifeboat_engine::backup::BackupError;
 use lifeboat_harness::KNOWN_VERSIONS;
 
 use super::init::files::{NewDirectory, cannot};
 use super::scenarios::find_binary;
 use crate::cli::{Compare, ServerArgs};
+use crate::command::interrupt::interruption;
 use crate::command::output::print_result;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
@@ -22,8 +26,9 @@ use crate::ui;
 const MAX_FILE_BYTES: u64 = 4 << 20;
 
 pub(crate) async fn run(options: Compare) -> Outcome {
+    let interrupted = interruption().shared();
     let saved = options.replay.as_deref().map(read_saved).transpose()?;
-    let sides = find_sides(&options, saved.as_ref()).await?;
+    let sides = until(interrupted.clone(), find_sides(&options, saved.as_ref())).await?;
     if options.bisect
         && (sides[0].conditions != sides[1].conditions
             || sides[0].server.version == sides[1].server.version)
@@ -40,27 +45,24 @@ pub(crate) async fn run(options: Compare) -> Outcome {
         .transpose()?;
 
     let seed = options.seed.unwrap_or_else(|| fastrand::u32(..).into());
-    let mut comparison = match saved {
-        Some(saved) => replay(&sides, saved).await.map_err(not_compared)?,
-        None => {
-            search(Search {
-                pairs: vec![sides.clone()],
-                seed,
-                time_limit: options.time_limit,
-                max_sequences: options.sequences.unwrap_or(u64::MAX),
-                workers: options.jobs.map_or_else(default_workers, usize::from),
-                templates: Vec::new(),
-            })
-            .await?
+    let mut comparison = if let Some(saved) = saved {
+        let replayed = async { replay(&sides, saved).await.map_err(not_compared) };
+        until(interrupted.clone(), replayed).await?
+    } else {
+        let searched = search(plan_search(&options, &sides, seed), interrupted.clone()).await;
+        match searched {
+            Err(_) if interrupted.peek().is_some() => return Err(BackupError::Interrupted.into()),
+            result => result?,
         }
     };
     // A release that can't be downloaded must not cost the results.
-    if options.bisect
-        && let Err(error) = bisect(&sides, &mut comparison.differences, options.offline).await
-    {
-        ui::status(&format!(
-            "warning: not all differences were bisected: {error}"
-        ));
+    if options.bisect {
+        let bisection = bisect(&sides, &mut comparison.differences, options.offline);
+        if let Err(error) = until(interrupted.clone(), bisection).await {
+            ui::status(&format!(
+                "warning: not all differences were bisected: {error}"
+            ));
+        }
     }
 
     if let Some((out, directory)) = options.out.as_deref().zip(directory) {
@@ -70,15 +72,40 @@ pub(crate) async fn run(options: Compare) -> Outcome {
     print_result(
         options.json,
         || report::json(&comparison, &sides, seed),
-        || report::text(&comparison),
+        || report::text(&comparison, &sides),
     )?;
+    if interrupted.peek().is_some() {
+        return Err(BackupError::Interrupted.into());
+    }
     Ok(if !comparison.differences.is_empty() {
         Exit::Failed
-    } else if comparison.tally.is_conclusive() {
+    } else if comparison.is_conclusive() {
         Exit::Done
     } else {
         Exit::Inconclusive
     })
+}
+
+async fn until<T>(
+    interrupted: impl Future<Output = ()>,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    tokio::select! {
+        biased;
+        () = interrupted => Err(BackupError::Interrupted.into()),
+        result = Box::pin(work) => result,
+    }
+}
+
+fn plan_search(options: &Compare, sides: &[Side; 2], seed: u64) -> Search {
+    Search {
+        pairs: vec![sides.clone()],
+        seed,
+        time_limit: options.time_limit,
+        max_sequences: options.sequences.unwrap_or(u64::MAX),
+        workers: options.jobs.map_or_else(default_workers, usize::from),
+        templates: Vec::new(),
+    }
 }
 
 /// A sequence mostly waits for responses.
@@ -86,15 +113,27 @@ pub(super) fn default_workers() -> usize {
     (std::thread::available_parallelism().map_or(1, usize::from) * 6).min(32)
 }
 
-pub(super) async fn search(search: Search) -> Result<Comparison, Failure> {
+pub(super) async fn search(
+    search: Search,
+    interrupted: impl Future<Output = ()>,
+) -> Result<Comparison, Failure> {
     for [left, right] in &search.pairs {
         ui::status(&format!(
             "comparing the answers of {} and {}, with seed {}",
             left.name, right.name, search.seed
         ));
     }
+
+    let deadline = Instant::now() + search.time_limit;
+    let show_progress = |tally, differences| {
+        let headline = report::headline(tally, differences);
+        ui::status(&match Instant::now() > deadline {
+            true => format!("{headline}; confirming the last ones, or press Ctrl-C"),
+            false => headline,
+        });
+    };
     search
-        .run(|tally, differences| ui::status(&report::headline(tally, differences)))
+        .run(show_progress, interrupted)
         .await
         .map_err(not_compared)
 }

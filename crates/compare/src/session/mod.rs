@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::answer::Answer;
+use crate::answer::{Answer, SKIPPED};
 use crate::client::{Client, Message, REPUBLISHED, Request};
 use crate::operation::{COPY, Fields, Kind, Operation, STREAM, time_reference};
 use crate::side::Conditions;
@@ -70,8 +70,9 @@ impl Session {
     pub(crate) async fn perform(&mut self, operation: &Operation) -> io::Result<()> {
         let body = self.resolve_times(operation.body()).await?;
         let (stream, consumer) = (operation.stream(), operation.consumer());
-        // No server responds for a consumer that does not exist.
         if operation.kind.needs_consumer() && !self.consumers.contains_key(consumer) {
+            self.answer
+                .reject(SKIPPED, &format!("there is no consumer {consumer}"));
             return Ok(());
         }
         match operation.kind {

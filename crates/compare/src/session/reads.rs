@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::Session;
-use crate::answer::{CONTENT, ERROR, SEQUENCES};
+use crate::answer::{CONTENT, ERROR, SEQUENCES, SKIPPED};
 use crate::client::{Message, Request};
 use crate::operation::{COPY, Fields, STREAM};
 
@@ -46,9 +46,10 @@ impl Session {
     pub(super) async fn get(&mut self, stream: &str, body: Value) -> io::Result<()> {
         let Some(response) = self.call(&format!("STREAM.MSG.GET.{stream}"), body).await? else {
             // A message that only one side finds is more than another error.
-            self.answer
-                .facts
-                .retain(|fact, value| fact != ERROR || *value != NO_MESSAGE);
+            if self.answer.error().is_some_and(|code| *code == NO_MESSAGE) {
+                self.answer.facts.remove(ERROR);
+                self.answer.remark.clear();
+            }
             return Ok(());
         };
         let stored = &response["message"];
@@ -97,6 +98,7 @@ impl Session {
             .get("allow_direct")
             .is_none_or(|allowed| allowed != true)
         {
+            self.answer.reject(SKIPPED, "the stream lacks allow_direct");
             return Ok(());
         }
         let is_batch = body.contains_key("batch") || body.contains_key("multi_last");

@@ -7,7 +7,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Value, json};
 
 use super::Session;
-use crate::answer::{Answer, ERROR, SEQUENCES};
+use crate::answer::{Answer, SEQUENCES};
 use crate::client::Request;
 use crate::operation::{COPY, Fields, Kind, Operation, STREAM, is_header};
 
@@ -40,7 +40,7 @@ impl Session {
             self.answer = Answer::default();
             self.put_stream("CREATE", config.clone(), fields.clone())
                 .await?;
-            if self.answer.facts.get(ERROR) != Some(&json!(STORE_NOT_CREATED)) {
+            if self.answer.error() != Some(&json!(STORE_NOT_CREATED)) {
                 break;
             }
         }
@@ -133,6 +133,9 @@ impl Session {
             };
             if let Some(sequence) = acknowledgement.get("seq") {
                 self.answer.push(SEQUENCES, sequence.clone());
+            }
+            if acknowledgement["duplicate"] == true {
+                self.answer.remark = String::from("duplicate");
             }
         }
 

@@ -34,7 +34,7 @@ pub(super) async fn compare_answers(plan: &Plan, options: &Qualify) -> Result<Co
             .map_or_else(compare::default_workers, usize::from),
         templates: plan.account.clone().distinct().templates(),
     };
-    let mut comparison = compare::search(search).await?;
+    let mut comparison = compare::search(search, std::future::pending()).await?;
     find_regressions(&mut comparison.differences, &plan.sides, options.offline).await?;
 
     let directory = options.out.join(DIFFERENCES);
