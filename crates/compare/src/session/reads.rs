@@ -40,7 +40,16 @@ impl Session {
     pub(super) async fn stream_info(&mut self, stream: &str, mut body: Fields) -> io::Result<()> {
         body.insert(String::from("deleted_details"), json!(true));
         self.ask(&format!("STREAM.INFO.{stream}"), body, &STATE)
-            .await
+            .await?;
+
+        // Before its first message, a stream reports a first sequence of 1, or of 0 with that sequence as deleted.
+        let facts = &mut self.answer.facts;
+        if facts.get("state.last_seq") == Some(&json!(0)) {
+            for fact in ["state.first_seq", "state.num_deleted", "state.deleted"] {
+                facts.remove(fact);
+            }
+        }
+        Ok(())
     }
 
     pub(super) async fn get(&mut self, stream: &str, body: Value) -> io::Result<()> {
