@@ -164,21 +164,21 @@ async fn a_later_release_tells_a_fix_from_a_regression(
     assert_eq!(regression_in(&sample, versions, &[]).await, expected);
 }
 
-/// From 2.11.2 to 2.11.4, a replicated consumer ends a pull with `no_wait` before it delivers (nats-server#6952).
+/// 2.11.1 loses the messages of a stream with `first_seq` when it restarts (nats-server#6753).
 #[tokio::test]
 #[ignore = "slow"]
-async fn an_answer_that_depends_on_the_replicas_is_a_regression() {
+async fn an_answer_that_depends_on_a_restart_is_a_regression() {
     let saved = json!({
-        "sides": ["2.11.1,r3", "2.11.4,r3"],
+        "sides": ["2.11.2,restart", "2.11.1,restart"],
         "operations": [
-            { "do": "create_stream" },
-            { "do": "create_consumer" },
+            { "do": "create_stream", "first_seq": 10 },
             { "do": "publish" },
-            { "do": "fetch" },
+            { "do": "interrupt" },
+            { "do": "read_all" },
         ],
     });
     assert_eq!(
-        regression_in(&saved.to_string(), ["2.11.1", "2.11.4"], &["r3"]).await,
+        regression_in(&saved.to_string(), ["2.11.2", "2.11.1"], &["restart"]).await,
         Some(Regression::ContradictsItself)
     );
 }
