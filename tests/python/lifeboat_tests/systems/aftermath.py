@@ -64,6 +64,7 @@ async def replacement_on_three_nodes_ends_while_one_is_down(path: Path) -> None:
     async with Servers(path, 3, accounts=(ACCOUNT,), version="2.15.1") as servers:
         saved = await fill(servers, has_copies=False)
         await servers.expect(0, f"backup system b {servers.logins()}")
+        await servers.announce("n3")
         servers.processes["n3"].stop()
         client = await servers.login(ACCOUNT)
         await client.publish("ORDERS", 1)

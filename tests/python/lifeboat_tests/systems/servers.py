@@ -197,6 +197,22 @@ class Servers(contextlib.AsyncExitStack):
                 body = {"server_name": node, "acc": self.keys[name].public}
                 await until(partial(system.request, "$SYS.REQ.SERVER.PING.CONNZ", body))
 
+    async def announce(self, node: str) -> None:
+        """Waits until a node has sent its statistics to the others.
+
+        Without them, a new meta leader places no stream on that node while it is down.
+        """
+        system = (await self.login("sys")).client
+        reports = await system.subscribe("$SYS.SERVER.*.STATSZ")
+
+        async def probe() -> None:
+            # Without a reply subject, the servers broadcast their responses.
+            await system.publish("$SYS.REQ.SERVER.PING")
+            report = json.loads((await reports.next_msg(2)).data)
+            assert report["server"]["name"] == node
+
+        await until(probe)
+
     def kill(self, *nodes: str, wipe: str | None = None) -> None:
         """`wipe` is the part of the disk that is lost: ".", "jwt" or "jetstream"."""
         for node in nodes or self.nodes:
