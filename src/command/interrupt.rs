@@ -5,6 +5,7 @@ use std::time::Duration;
 use lifeboat_wait::pause_for;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::failure::Failure;
 use crate::ui;
 use lifeboat_engine::backup::{BackupError, IfExists};
 use lifeboat_engine::jetstream::Connection;
@@ -63,6 +64,17 @@ async fn run_with_cleanup<T>(
             ui::status(&format!("exiting before the cleanup is complete; {next_step}"));
             Err(BackupError::Interrupted)
         }
+    }
+}
+
+/// Drops the work if it is `interrupted` first.
+pub(super) async fn unless<T>(
+    interrupted: impl Future<Output = ()>,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    tokio::select! {
+        result = Box::pin(work) => result,
+        () = interrupted => Err(Failure::from(BackupError::Interrupted)),
     }
 }
 

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 pub(crate) use failure::Failure;
 use failure::{exit_of_backup, exit_of_request, worst_exit};
-use interrupt::interruption;
+use interrupt::{interruption, unless};
 
 use crate::cli::{
     Backup, Cli, Command, Config, Drill, FIRST_STEPS, Lab, Maintain, Names, Restore, Servers,
@@ -37,7 +37,6 @@ use crate::exit::Exit;
 use crate::ui;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::remove_unfinished;
-use lifeboat_engine::backup::BackupError;
 
 type Outcome = Result<Exit, Failure>;
 
@@ -161,10 +160,7 @@ fn can_salvage(command: &Command) -> bool {
 
 /// Runs something until it is interrupted. Dropping it stops its servers and removes its files.
 async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
-    tokio::select! {
-        outcome = work => outcome,
-        () = interruption() => Err(Failure::from(BackupError::Interrupted)),
-    }
+    unless(interruption(), work).await
 }
 
 async fn run_drills(drill: Drill) -> Outcome {

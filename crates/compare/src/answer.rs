@@ -84,7 +84,7 @@ impl Answer {
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        self.facts.get(ERROR).is_some_and(|error| error == FAILED)
+        self.error().is_some_and(|error| error == FAILED)
     }
 
     /// Whether it is the answer that the side with this index has given in a mismatch.

@@ -1,7 +1,5 @@
 //! Runs a saved sequence, which a person may have written or edited.
 
-use std::collections::BTreeSet;
-
 use crate::Result;
 use crate::answer::Mismatch;
 use crate::comparison::{Comparison, Step};
@@ -41,9 +39,10 @@ pub async fn replay(sides: &[Side; 2], saved: SavedDifference) -> Result<Compari
 
     found.sort_by_key(|mismatch| (!is_saved(mismatch), mismatch.rank));
     let has_mismatches = !found.is_empty();
-    let mut reported = BTreeSet::new();
+
     for mismatch in found.into_iter().take(MAX_CONFIRMED) {
-        if reported.contains(&mismatch.answer) {
+        let mut reported = comparison.differences.iter();
+        if reported.any(|difference| difference.mismatch.answer == mismatch.answer) {
             continue;
         }
         let sequence = operations[..=mismatch.place].to_vec();
@@ -55,7 +54,6 @@ pub async fn replay(sides: &[Side; 2], saved: SavedDifference) -> Result<Compari
         if is_saved(&mismatch) {
             break;
         }
-        reported.insert(mismatch.answer);
     }
     comparison.tally.unrepeatable = (has_mismatches && comparison.differences.is_empty()).into();
     Ok(comparison)

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-
 use tokio::task::JoinSet;
 
 use crate::answer::Mismatch;
@@ -100,8 +99,8 @@ impl Search {
             }
         };
         let error = tokio::select! {
-        outcome = work => outcome.err(),
-        () = interruption => Some("interrupted".into()),
+            outcome = work => outcome.err(),
+            () = interruption => Some("interrupted".into()),
         };
         workers.shutdown().await;
 

@@ -144,11 +144,11 @@ impl fmt::Display for Conditions {
             Some(Interruption::Restart) => ". At `interrupt`, it gets SIGTERM and starts again",
             Some(Interruption::Kill) => ". At `interrupt`, it gets SIGKILL and starts again",
             Some(Interruption::Restore(Route::Salvage)) => {
-". At `interrupt`, it stops, and `lifeboat salvage` saves its store. It starts with an empty store, and `lifeboat restore account` restores the streams"
-}
-Some(Interruption::Restore(_)) => {
-". At `interrupt`, `lifeboat backup account` saves its streams. They are deleted, and `lifeboat restore account` restores them"
-}
+                ". At `interrupt`, it stops, and `lifeboat salvage` saves its store. It starts with an empty store, and `lifeboat restore account` restores the streams"
+            }
+            Some(Interruption::Restore(_)) => {
+                ". At `interrupt`, `lifeboat backup account` saves its streams. They are deleted, and `lifeboat restore account` restores them"
+            }
         })
     }
 }

@@ -15,7 +15,7 @@ use lifeboat_harness::KNOWN_VERSIONS;
 use super::init::files::{NewDirectory, cannot};
 use super::scenarios::find_binary;
 use crate::cli::{Compare, ServerArgs};
-use crate::command::interrupt::interruption;
+use crate::command::interrupt::{interruption, unless};
 use crate::command::output::print_result;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
@@ -28,7 +28,7 @@ const MAX_FILE_BYTES: u64 = 4 << 20;
 pub(crate) async fn run(options: Compare) -> Outcome {
     let interrupted = interruption().shared();
     let saved = options.replay.as_deref().map(read_saved).transpose()?;
-    let sides = until(interrupted.clone(), find_sides(&options, saved.as_ref())).await?;
+    let sides = unless(interrupted.clone(), find_sides(&options, saved.as_ref())).await?;
     if options.bisect
         && (sides[0].conditions != sides[1].conditions
             || sides[0].server.version == sides[1].server.version)
@@ -47,7 +47,7 @@ pub(crate) async fn run(options: Compare) -> Outcome {
     let seed = options.seed.unwrap_or_else(|| fastrand::u32(..).into());
     let mut comparison = if let Some(saved) = saved {
         let replayed = async { replay(&sides, saved).await.map_err(not_compared) };
-        until(interrupted.clone(), replayed).await?
+        unless(interrupted.clone(), replayed).await?
     } else {
         let searched = search(plan_search(&options, &sides, seed), interrupted.clone()).await;
         match searched {
@@ -58,7 +58,7 @@ pub(crate) async fn run(options: Compare) -> Outcome {
     // A release that can't be downloaded must not cost the results.
     if options.bisect {
         let bisection = bisect(&sides, &mut comparison.differences, options.offline);
-        if let Err(error) = until(interrupted.clone(), bisection).await {
+        if let Err(error) = unless(interrupted.clone(), bisection).await {
             ui::status(&format!(
                 "warning: not all differences were bisected: {error}"
             ));
@@ -84,17 +84,6 @@ pub(crate) async fn run(options: Compare) -> Outcome {
     } else {
         Exit::Inconclusive
     })
-}
-
-async fn until<T>(
-    interrupted: impl Future<Output = ()>,
-    work: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
-    tokio::select! {
-        biased;
-        () = interrupted => Err(BackupError::Interrupted.into()),
-        result = Box::pin(work) => result,
-    }
 }
 
 fn plan_search(options: &Compare, sides: &[Side; 2], seed: u64) -> Search {

@@ -127,8 +127,9 @@ impl Session {
 
             let response = self.send(request).await?;
             let Some(acknowledgement) = self.accept(&response) else {
-                self.open_batch
-                    .take_if(|_| operation.kind == Kind::PublishBatch);
+                if operation.kind == Kind::PublishBatch {
+                    self.open_batch = None;
+                }
                 break;
             };
             if let Some(sequence) = acknowledgement.get("seq") {

@@ -174,10 +174,10 @@ async fn plan_consumer(
     // The consumers of a work queue always start with its first message. It has only those that were not acknowledged.
     if !info.settings().is_work_queue() {
         // A promoted mirror can lack the last messages. New ones then have their sequences. Other mirrors get them later.
-        let after = if !info.settings().is_mirror() {
-            position.min(info.state.last_seq)
-        } else {
+        let after = if info.settings().is_mirror() {
             position
+        } else {
+            position.min(info.state.last_seq)
         };
         config.remove("opt_start_time");
         config.insert(String::from("deliver_policy"), json!("by_start_sequence"));

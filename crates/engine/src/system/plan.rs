@@ -239,15 +239,16 @@ impl SystemPlan {
     fn check_storage(&mut self, call: &RollCall) {
         for storage in Storage::ALL {
             let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
-            let new = streams
-                .filter(|one| one.action == Action::Create && one.settings().storage() == storage);
+            let new = streams.filter(|plan| {
+                plan.action == Action::Create && plan.settings().storage() == storage
+            });
             let needed = new
                 .map(|one| one.bytes.saturating_mul(one.replicas()))
                 .fold(0, u64::saturating_add);
             let free = call
                 .servers
                 .values()
-                .map(|one| one.usage(storage.usage_key()));
+                .map(|server| server.usage(storage.usage_key()));
             let free = free
                 .map(|[used, _, limit]| limit.saturating_sub(used))
                 .fold(0, u64::saturating_add);

@@ -111,7 +111,7 @@ impl Candidate<'_> {
         let replicas = StreamConfig::of(stream).replicas();
         let own_replicas = ConsumerConfig::of(&self.consumer.config).stated_replicas();
         let is_on_every_disk = !self.consumer.is_in_memory()
-            && own_replicas.is_none_or(|own| own >= replicas)
+            && own_replicas.is_none_or(|count| count >= replicas)
             // A consumer without a durable name has one replica, unless the stream is a queue.
             && (self.consumer.is_durable() || replicas == 1);
         let would_have_it = |survey: &Survey| match &survey.source.backup.manifest {

@@ -30,13 +30,13 @@ impl Pair<'_> {
             .baseline
             .holdings()
             .lost_ack_floor(consumer, &info.state)?;
-        let remedy = match !info.settings().is_queue() {
-            true => format!(
+        let remedy = match info.settings().is_queue() {
+            true => String::from(
+                "do not delete it, because a queue can drop its jobs with it; compare the jobs with those of the backup",
+            ),
+            false => format!(
                 "create it again with the start sequence {}",
                 floor.saturating_add(1)
-            ),
-            false => String::from(
-                "do not delete it, because a queue can drop its jobs with it; compare the jobs with those of the backup",
             ),
         };
         let what = format!(

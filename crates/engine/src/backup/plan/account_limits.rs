@@ -42,7 +42,7 @@ fn reserved(reported: u64) -> u64 {
 /// Storage that streams need. Servers compare what is stored, and what streams reserve with `max_bytes`, each with the
 /// limit (`checkBytesLimits`, `jetstream.go`).
 #[derive(Default)]
-struct Demand {
+struct AddedBytes {
     used: u64,
     reserved: u64,
 }
@@ -58,7 +58,7 @@ fn exceeded_by(
         let copies = if counts_replicas { replicas } else { 1 };
         bytes.saturating_mul(copies)
     };
-    let (mut streams, mut file, mut memory) = (0, Demand::default(), Demand::default());
+    let (mut streams, mut file, mut memory) = (0, AddedBytes::default(), AddedBytes::default());
     for plan in plans {
         // A replaced stream frees its storage, unless it belongs to another tier.
         let replaced = plan.existing.as_ref().filter(|existing| {
