@@ -16,13 +16,12 @@ const READS: [&str; 6] = [
 ];
 
 /// The views, and the files that read such a name from something else than a stream's configuration.
-const EXCEPTIONS: [&str; 8] = [
+const EXCEPTIONS: [&str; 7] = [
     "crates/archive/src/model/config/views.rs",
     // The states of links, in the response to STREAM.INFO.
     "crates/drill/src/environment/observation/mirror_lag.rs",
     "crates/engine/src/backup/restore/staged_config.rs",
     "crates/engine/src/backup/save/source_positions.rs",
-    "crates/engine/src/system/kept_upstreams.rs",
     // The arguments of steps.
     "crates/drill/src/embedded/generated.rs",
     // Kubernetes objects, and the usage of a server.

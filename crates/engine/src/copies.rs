@@ -1,10 +1,10 @@
-//! How far a copy, which is a mirror or a stream with sources, has read its upstream. The audit and the plan of a
-//! restore use it to find copies that are ahead.
+//! Names the upstreams of a copy, which is a mirror or a stream with sources, and reads the headers of its messages.
+//! [`links`](crate::links) decides whether a copy follows its upstream.
 
 use serde_json::{Map, Value, json};
 
-use crate::jetstream::{Connection, Exporter, RequestError};
-use lifeboat_archive::model::{RetentionPolicy, copy_configs, count};
+use crate::jetstream::{Connection, Exporter, RequestError, UpstreamInfo};
+use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::is_mirror;
 pub(crate) use lifeboat_archive::offline::short_hash;
 
@@ -80,6 +80,17 @@ impl<'a> UpstreamName<'a> {
         })
     }
 
+    /// Reads what the leader of a copy reports of a mirror or of one source.
+    pub(crate) fn of_report(report: &'a UpstreamInfo) -> Self {
+        Self {
+            name: &report.name,
+            api: report
+                .external
+                .as_ref()
+                .map(|external| external.api.as_str()),
+        }
+    }
+
     /// Returns the name of the stream and, if it is in another domain or account, of its API.
     pub(crate) fn label(self) -> String {
         let Self { name, api } = self;
@@ -142,31 +153,6 @@ pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
         .into_iter()
         .map(|one| one.as_str().filter(|own| !own.is_empty()));
     filters.map(|one| one.unwrap_or(">")).collect()
-}
-
-/// Returns what has to follow the advice to create a copy again, for its retention policy and that of its upstream.
-pub(crate) fn recreation_warning(own: RetentionPolicy, upstream: RetentionPolicy) -> String {
-    let of_copy = match own {
-        RetentionPolicy::Limits => "",
-        RetentionPolicy::Interest | RetentionPolicy::WorkQueue => {
-            ". A queue that is created again gets its finished jobs again, unless its source has an opt_start_seq, and lacks the \
-             unfinished ones that its upstream has lost"
-        }
-    };
-    let of_upstream = match upstream {
-        RetentionPolicy::Interest => {
-            ". Its upstream is an interest stream, which drops the jobs that wait for a deleted copy; keep them with a durable \
-             consumer there, until the new copy has them"
-        }
-        RetentionPolicy::Limits | RetentionPolicy::WorkQueue => "",
-    };
-    [of_copy, of_upstream].concat()
-}
-
-/// Describes the harm to a copy that is ahead of its upstream. Returns `None` if it is not ahead.
-pub(crate) fn skipped_messages(position: u64, upstream_last: u64) -> Option<String> {
-    let ahead = position.saturating_sub(upstream_last);
-    (ahead > 0).then(|| format!("it will not receive the next {}", count(ahead, "message")))
 }
 
 /// Returns the fields of a configuration that say what a stream copies and which servers it needs. It has no subjects, because

@@ -15,12 +15,13 @@ use super::facts::{Facts, StreamFacts};
 use super::obstacles::describe_hidden_obstacles;
 use super::omission::REGROWN;
 use super::reader::{Reader, SystemView};
-use super::surplus::skip_counts;
 use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
-use super::upstreams::{MirrorProgress, Upstream, name_of};
-use crate::copies::StreamKey;
+use super::text::names;
+use super::upstreams::{MirrorProgress, Upstream};
+use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{Connection, DatedReport, RequestError};
+use crate::links::{SurveyedLinks, UNCOUNTED, find_countable};
 use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
@@ -157,7 +158,13 @@ impl AccountAudit {
             let key = StreamKey::new(id, copy);
             if let Some(lack) = imports.find_lacking(survey, &key) {
                 (self.facts).check_unanswered(format!("what {copy} lacks: it {lack}"));
-            } else if let Some(upstream) = imports.find_silent(survey, &key) {
+            } else if let Some(upstream) = (SurveyedLinks {
+                first: survey,
+                last: survey,
+                imports,
+            })
+            .find_silent(&key)
+            {
                 self.facts.check_unanswered(format!("whether {copy} has all messages of {upstream}, because it does not hear from it"));
             }
         }
@@ -306,7 +313,7 @@ async fn observe(
             for (key, stream) in &mut streams {
                 let copy = &survey.streams[key].info;
                 for info in copy.upstreams() {
-                    let upstream = imports.resolve(&key.account, name_of(info));
+                    let upstream = imports.resolve(&key.account, UpstreamName::of_report(info));
                     let end = upstream
                         .as_ref()
                         .and_then(|one| between.get(one))
@@ -375,4 +382,15 @@ fn next_facts(
     }));
     facts.record_replicas(&reports);
     facts
+}
+
+/// Names the mirrors of an account that the system account can't count.
+fn skip_counts(survey: &Survey, account: &str, facts: &mut Facts) {
+    let is_selected = |name: &str| facts.streams.iter().any(|one| one.name == name);
+    let own = find_countable(survey).filter(|(key, _)| key.account == account);
+    let own = own.map(|(_, info)| info.name());
+    let own = names(own.filter(|name| is_selected(name)), "");
+    if !own.is_empty() {
+        facts.skip_check(format!("{UNCOUNTED}: {own}"));
+    }
 }

@@ -2,8 +2,8 @@
 
 use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
-use crate::copies::skipped_messages;
 use crate::jetstream::ConsumerInfo;
+use crate::links::Lead;
 use lifeboat_archive::model::config::{ConsumerConfig, RetentionPolicy};
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
@@ -18,7 +18,9 @@ pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     }
     let last = stream.info.as_ref().map_or(0, |info| info.state.last_seq);
     for (consumer, position) in stream.consumers_ahead() {
-        let harm = skipped_messages(position, last).unwrap_or_default();
+        let harm = Lead::of(position, last)
+            .map(Lead::describe)
+            .unwrap_or_default();
         let retention = stream.info.as_ref().map(|info| info.settings().retention());
         let remedy = match retention.unwrap_or_default() {
             RetentionPolicy::WorkQueue => String::from("delete the consumer and create it again"),

@@ -4,9 +4,11 @@
 use futures_util::StreamExt as _;
 
 use super::facts::{Facts, StreamFacts};
-use super::surplus::{UNCOUNTED, count_own_surplus, describe_surplus};
-use super::upstreams::{MirrorProgress, Upstream, name_of};
+
+use super::upstreams::{MirrorProgress, Upstream};
+use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, RequestError, UpstreamInfo};
+use crate::links::{UNCOUNTED, count_own_surplus, describe_surplus};
 
 /// The most concurrent requests. Each may take a whole timeout if a region is lost.
 const MAX_CONCURRENT: usize = 32;
@@ -80,7 +82,9 @@ async fn compare(
     copy: &StreamFacts,
     upstream: &UpstreamInfo,
 ) -> Result<Option<MirrorProgress>, RequestError> {
-    let last = name_of(upstream).last_sequence(connection).await?;
+    let last = UpstreamName::of_report(upstream)
+        .last_sequence(connection)
+        .await?;
     let mirror = copy.info.as_ref().filter(|info| info.is_full_mirror());
     let (Some(before), Some(last)) = (mirror, last) else {
         return Ok(None);

@@ -95,7 +95,7 @@ impl Facts {
     /// Names the streams for which messages of a source wait. One look does not show whether they are stuck.
     pub(super) fn skip_lagging_sources(&mut self) {
         let infos = self.streams.iter().filter_map(|one| one.info.as_ref());
-        let lagging = infos.filter(|info| info.sources.iter().any(|one| one.lag > 0));
+        let lagging = infos.filter(|info| info.has_lagging_source());
         let lagging = names(lagging.map(StreamInfo::name), "");
         if !lagging.is_empty() {
             self.skip_check(format!(

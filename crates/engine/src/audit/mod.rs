@@ -31,7 +31,7 @@ mod replica_counts;
 mod replica_histories;
 mod rules;
 mod search;
-mod surplus;
+
 mod system;
 mod system_backups;
 #[cfg(test)]
@@ -63,10 +63,7 @@ pub use replica_counts::Agreement;
 pub(crate) use replica_histories::{Difference, LASTING, compare_replicas};
 pub use rules::Rules;
 pub use search::{find_backups, find_backups_of, newest_backup};
-pub(crate) use surplus::{
-    UNCOUNTED, count_surplus, describe_surplus, find_countable, is_set_back_by_server,
-    visible_surplus,
-};
+
 pub use system::{SystemFinding, SystemKind, check_system};
 pub(crate) use system_backups::SavedSystem;
 pub use system_backups::{SavedAccount, SystemBackups};

@@ -13,8 +13,8 @@ use super::facts::StreamFacts;
 use super::finding::Severity;
 use super::omission::Omission;
 use super::reader::Reader;
-use super::surplus::is_set_back;
 use crate::backup::Baseline;
+use crate::links::is_set_back;
 use lifeboat_archive::model::{Identity, count};
 
 /// The most earlier backups of a stream for which a message is read.

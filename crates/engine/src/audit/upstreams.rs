@@ -39,13 +39,6 @@ impl MirrorProgress {
 impl Upstream {
     /// Returns the name of the stream and, if it is in another domain or account, of its API.
     pub(super) fn label(&self) -> String {
-        name_of(&self.info).label()
-    }
-}
-
-pub(super) fn name_of(info: &UpstreamInfo) -> UpstreamName<'_> {
-    UpstreamName {
-        name: &info.name,
-        api: info.external.as_ref().map(|external| external.api.as_str()),
+        UpstreamName::of_report(&self.info).label()
     }
 }

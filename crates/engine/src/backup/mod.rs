@@ -35,6 +35,7 @@ pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists
 pub use overrides::{Overrides, parse_setting};
 #[doc(hidden)]
 pub use plan::backup_span::BackupSpan;
+pub(crate) use plan::kept_upstreams::{KeptLink, check_kept_links};
 #[doc(hidden)]
 pub use plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use plan::missing_permissions::MissingPermissions;
@@ -45,18 +46,14 @@ pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
 pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
-pub(crate) use plan::search_budget::SearchBudget;
-pub(crate) use plan::source_position::{Copied, find_position, find_position_within};
-pub(crate) use plan::sourcing_consumers::{Reader, describe_reset, is_waiting};
+
 pub use plan::stream_backup::StreamBackup;
-pub(crate) use plan::surviving_copies::{check_foreign_copy, describe_repeats};
-pub(crate) use plan::surviving_upstreams::{
-    CHECK_TIMEOUT, UpstreamState, check_linked_upstreams, readers_of, restart_source,
-};
+pub(crate) use plan::surviving_copies::Survivor;
 #[doc(hidden)]
 pub use plan::surviving_upstreams::{Misfit, find_misfits};
+pub(crate) use plan::surviving_upstreams::{check_linked_upstreams, readers_of};
 pub use plan::target_account::TargetAccount;
-pub(crate) use plan::upstream_history::StayingUpstream;
+pub(crate) use plan::upstream_state::UpstreamState;
 pub use progress::Progress;
 pub(crate) use reservations::Reservations;
 pub(crate) use restore::replace::path_next_to;

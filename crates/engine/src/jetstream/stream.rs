@@ -203,6 +203,11 @@ impl StreamInfo {
         self.mirror.iter().chain(&self.sources)
     }
 
+    /// Whether messages of a source wait for it.
+    pub(crate) fn has_lagging_source(&self) -> bool {
+        self.sources.iter().any(|source| source.lag > 0)
+    }
+
     /// Returns how far it has copied the only upstream of this name, unless it has nothing of that yet.
     pub(crate) fn position_in(&self, upstream: &str) -> Option<u64> {
         let mut links = self.upstreams().filter(|one| one.name == upstream);

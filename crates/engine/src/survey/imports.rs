@@ -14,8 +14,6 @@ use lifeboat_archive::model::{SubjectPattern, copy_configs};
 use lifeboat_archive::offline::{ImportedStream, is_mirror};
 
 const PARALLEL_ACCOUNTS: usize = 8;
-/// Upstreams send a heartbeat every second.
-const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// The external upstreams of the accounts that have any, by id. Those outside of the system are left out.
 #[derive(Debug, Default)]
@@ -79,24 +77,6 @@ impl Imports {
                 .collect()
                 .await,
         )
-    }
-
-    /// Names an upstream that a copy does not hear from, unless it was deleted: the copy is then an archive.
-    pub(crate) fn find_silent(&self, survey: &Survey, key: &StreamKey) -> Option<String> {
-        let copy = Some(&survey.streams.get(key)?.info).filter(|info| info.is_from_leader())?;
-        let silent = copy
-            .upstreams()
-            .filter(|one| one.last_seen().is_none_or(|time| time > MAX_SILENCE));
-        let mut names = silent.map(|one| UpstreamName {
-            name: &one.name,
-            api: one.external.as_ref().map(|own| &*own.api),
-        });
-        names
-            .find(|name| {
-                self.resolve(&key.account, *name)
-                    .is_none_or(|own| survey.streams.contains_key(&own))
-            })
-            .map(UpstreamName::label)
     }
 
     /// Returns the upstream of a stream of this account, if it is in the system.

@@ -5,15 +5,16 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::kept_upstreams::check_copies_of_kept;
 use super::logins::Logins;
-use super::planned::{PlannedAccount, connect, existing_links};
+use super::planned::{ExistingLink, PlannedAccount, connect};
 use crate::backup::{
-    AccountPlan, Action, BackupError, BackupSpan, CHECK_TIMEOUT, RestorePlan, Result, SearchBudget,
-    TargetAccount, UpstreamState, check_foreign_copy, check_linked_upstreams, readers_of,
+    AccountPlan, Action, BackupError, BackupSpan, KeptLink, RestorePlan, Result, StreamBackup,
+    Survivor, TargetAccount, UpstreamState, check_kept_links, check_linked_upstreams, readers_of,
     refuse_replaced_readers,
 };
 use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::Connection;
+use crate::links::{CHECK_TIMEOUT, SearchBudget};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
 use lifeboat_archive::offline::AccountEntry;
 
@@ -95,8 +96,23 @@ pub(super) async fn check_copies(
             error.clone(),
         ));
     }
-    check_copies_of_kept((system, logins), (survey, &imports), &restored, accounts).await?;
-    check_survivors((system, logins), (survey, &imports), &restored, accounts).await
+
+    let links = ExistingLink::all(survey, &imports, &restored).into_iter();
+    let (mut survivors, mut kept): (Vec<_>, Vec<_>) =
+        links.partition(|link| restored.contains(&link.upstream));
+    // The plan of an account has checked the survivors in that account.
+    survivors.retain(|link| link.copy.upstream.api.is_some());
+    kept.retain(|link| kept_backup(accounts, &link.upstream).is_some());
+
+    // Only its messages show the position of a source, also in an account that is left out.
+    let sources = survivors.iter().filter(|link| !link.copy.is_mirror());
+    let ids = sources
+        .chain(&kept)
+        .map(|link| link.key.account.clone())
+        .collect();
+    let readers = connect((system, logins), accounts, ids).await;
+    check_copies_of_kept(&kept, &readers, accounts).await;
+    check_survivors(&survivors, &readers, accounts).await
 }
 
 /// Compares the backups of copies with the upstreams that the plans of their accounts have left out.
@@ -215,55 +231,67 @@ fn reject_copies_of_refused(accounts: &mut BTreeMap<String, PlannedAccount>) {
     }
 }
 
+/// Returns the backup of a stream that exists, and is kept.
+fn kept_backup<'a>(
+    accounts: &'a BTreeMap<String, PlannedAccount>,
+    key: &StreamKey,
+) -> Option<&'a StreamBackup> {
+    accounts.get(&key.account)?.plan.kept(&key.name)
+}
+
+/// Checks the copies that stay, and whose upstreams are kept. The remarks go to the accounts of the upstreams.
+async fn check_copies_of_kept(
+    links: &[ExistingLink<'_>],
+    readers: &BTreeMap<String, Connection>,
+    accounts: &mut BTreeMap<String, PlannedAccount>,
+) {
+    let (mut ids, mut kept) = (Vec::new(), Vec::new());
+    for link in links {
+        if let Some(upstream_backup) = kept_backup(accounts, &link.upstream) {
+            ids.push(&link.upstream.account);
+            kept.push(KeptLink {
+                copy: link.copy_with(readers),
+                // `check_upstreams` has compared the two backups.
+                copy_backup: kept_backup(accounts, link.key),
+                upstream_login: &accounts[&link.upstream.account].connection,
+                upstream_backup,
+            });
+        }
+    }
+
+    for (id, remark) in ids.into_iter().zip(check_kept_links(&kept).await) {
+        if let Some((account, remark)) = accounts.get_mut(id).zip(remark) {
+            account.plan.add_remark(remark);
+        }
+    }
+}
+
 /// Checks the copies that stay, and whose upstreams in other accounts are restored.
 async fn check_survivors(
-    (system, logins): (&SystemConnection, &Logins),
-    (survey, imports): (&Survey, &Imports),
-    restored: &BTreeSet<StreamKey>,
+    links: &[ExistingLink<'_>],
+    readers: &BTreeMap<String, Connection>,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    let survivors = existing_links((survey, imports), restored)
-        .filter(|one| one.name.api.is_some() && restored.contains(&one.upstream))
-        .map(|one| {
-            (
-                one.key,
-                &survey.streams[one.key].info,
-                one.config,
-                one.upstream,
-            )
-        });
-    let survivors = Vec::from_iter(survivors);
-    // Only its messages show the position of a source, also in an account that is left out.
-    let sourcing = survivors
-        .iter()
-        .filter(|(_, info, ..)| info.mirror.is_none());
-    let ids = sourcing.map(|(key, ..)| key.account.clone()).collect();
-    let readers = connect((system, logins), accounts, ids).await;
     let (budget, mut targets) = (&SearchBudget::new(CHECK_TIMEOUT), BTreeMap::new());
-    for (key, info, config, upstream) in survivors {
-        let label = format!("{}/{}", survey.accounts[&key.account], key.name);
-        let Some(account) = accounts.get_mut(&upstream.account) else {
+    for link in links {
+        let Some(account) = accounts.get_mut(&link.upstream.account) else {
             continue;
         };
-        let target = match targets.entry(upstream.account) {
+        let target = match targets.entry(&link.upstream.account) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(new) => new.insert(TargetAccount::fetch(&account.connection).await?),
         };
-        let planned = account
-            .plan
-            .restored_mut()
-            .into_iter()
-            .find(|(_, plan)| plan.stream == upstream.name);
-        if let Some(planned) = planned {
-            check_foreign_copy(
+
+        let mut restored = account.plan.restored_mut().into_iter();
+        if let Some((backup, plan)) = restored.find(|(_, plan)| plan.stream == link.upstream.name) {
+            let survivor = Survivor {
                 target,
-                planned,
-                (&label, info, config),
-                (&key.account, survey.streams[key].last_time_ns()),
-                readers.get(&key.account),
-                budget,
-            )
-            .await;
+                backup,
+                plan,
+                copy: link.copy_with(readers),
+            };
+            let survival = survivor.check(budget).await;
+            plan.add_survivor(survival);
         }
     }
     Ok(())

@@ -20,7 +20,7 @@
 mod backup;
 mod homes;
 mod jwts;
-mod kept_upstreams;
+
 mod links;
 mod logins;
 mod options;

@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-
 use super::logins::Logins;
 use crate::backup::AccountPlan;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
+use crate::links::RunningCopy;
 use crate::survey::{Imports, Survey, SystemConnection};
-use lifeboat_archive::model::copy_configs;
 
 /// An account whose restore is planned.
 #[derive(Debug)]
@@ -38,28 +36,52 @@ pub(super) async fn connect(
 /// A mirror or a source that exists, and is not restored.
 pub(super) struct ExistingLink<'a> {
     pub(super) key: &'a StreamKey,
-    pub(super) config: &'a Value,
-    pub(super) name: UpstreamName<'a>,
+    /// It has no login yet.
+    pub(super) copy: RunningCopy<'a>,
     pub(super) upstream: StreamKey,
 }
 
-/// Returns those whose upstreams are in the system.
-pub(super) fn existing_links<'a>(
-    (survey, imports): (&'a Survey, &'a Imports),
-    restored: &'a BTreeSet<StreamKey>,
-) -> impl Iterator<Item = ExistingLink<'a>> {
-    let copies = (survey.streams.iter()).filter(|(key, _)| !restored.contains(key));
-    copies.flat_map(move |(key, copy)| {
-        let configs = copy.config().into_iter().flat_map(copy_configs);
-        configs.filter_map(move |config| {
-            let name = UpstreamName::of(config)?;
-            let upstream = imports.resolve(&key.account, name)?;
-            Some(ExistingLink {
-                key,
-                config,
-                name,
-                upstream,
-            })
-        })
-    })
+impl<'a> ExistingLink<'a> {
+    /// Returns those whose upstreams are in the system.
+    pub(super) fn all(
+        survey: &'a Survey,
+        imports: &Imports,
+        restored: &BTreeSet<StreamKey>,
+    ) -> Vec<Self> {
+        let mut links = Vec::new();
+        for (key, seen) in survey
+            .streams
+            .iter()
+            .filter(|(key, _)| !restored.contains(key))
+        {
+            links.extend(seen.info.settings().links().filter_map(|config| {
+                let name = UpstreamName::of(config)?;
+                let upstream = imports.resolve(&key.account, name)?;
+                let copy = RunningCopy {
+                    label: format!("{}/{}", survey.accounts[&key.account], key.name),
+                    account: Some(key.account.clone()),
+                    info: &seen.info,
+                    config,
+                    upstream: name,
+                    login: None,
+                    last_time_ns: seen.last_time_ns(),
+                    can_restart: survey.can_restart_sources(key),
+                };
+                Some(Self {
+                    key,
+                    copy,
+                    upstream,
+                })
+            }));
+        }
+        links
+    }
+
+    /// Returns the copy with the login of its account, if there is one.
+    pub(super) fn copy_with(&self, logins: &'a BTreeMap<String, Connection>) -> RunningCopy<'a> {
+        RunningCopy {
+            login: logins.get(&self.key.account),
+            ..self.copy.clone()
+        }
+    }
 }

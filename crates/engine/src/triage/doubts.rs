@@ -6,7 +6,7 @@ use super::result::Case::Unknown;
 use super::result::Condition;
 use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, facts_of};
-use crate::copies::skipped_messages;
+use crate::links::Lead;
 use crate::survey::{Health, SeenStream};
 use lifeboat_archive::model::config::Storage;
 
@@ -91,13 +91,13 @@ impl Stream<'_> {
                 list(&seen.peers)
             ));
         }
-        if let Some(doubt) = self.find_broken_link().or_else(|| self.find_stall(seen)) {
+        if let Some(doubt) = self.find_broken_link() {
             return Some(doubt);
         }
         let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
         earlier.info = Some(seen.info.clone());
         if let Some((consumer, position)) = earlier.consumers_ahead().next() {
-            let harm = skipped_messages(position, seen.info.state.last_seq)?;
+            let harm = Lead::of(position, seen.info.state.last_seq)?.describe();
             return Some(format!(
                 "its consumer {} is beyond its end, so {harm}; `lifeboat audit` says how to move it",
                 consumer.name

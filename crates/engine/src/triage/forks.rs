@@ -17,8 +17,8 @@ use super::situation::Situation;
 use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::forks::{Depth, Fork, Link, Readable};
 use crate::jetstream::RequestError;
+use crate::links::{Comparison, Depth, ForkSearch, Readable};
 
 /// The part of the remaining time in which further messages are compared, after the anchors of all copies.
 const SHARE_OF_TIME: u32 = 4;
@@ -40,8 +40,8 @@ impl From<RequestError> for Unread {
     }
 }
 
-/// A copy and an upstream, with how they differ and whether all messages were compared.
-type Compared = (StreamKey, StreamKey, Result<(Option<Fork>, bool), Unread>);
+/// A copy and an upstream, with what their messages show.
+type Compared = (StreamKey, StreamKey, Result<Comparison, Unread>);
 
 impl Situation {
     /// Compares each copy with each of its upstreams.
@@ -51,7 +51,7 @@ impl Situation {
         deadline: Instant,
     ) -> Vec<Compared> {
         let copies = self.last.streams.keys();
-        let links = copies.flat_map(|key| self.upstreams(key).map(move |link| (key, link)));
+        let links = copies.flat_map(|key| self.links().upstreams(key).map(move |link| (key, link)));
         let links = links.filter(|(_, (_, upstream))| self.last.streams.contains_key(upstream));
         let links = links.filter(|(copy, _)| !self.is_set_back(copy));
         let links = for_each_account(links.map(|(copy, (name, upstream))| async move {
@@ -69,7 +69,7 @@ impl Situation {
                         // What it leaves out is listed as not checked.
                         let _ended = timeout_at(end, link.compare(Depth::All)).await;
                     }
-                    let compared = link.map(|link| (link.fork(), link.is_complete()));
+                    let compared = link.map(|link| link.comparison());
                     (copy.clone(), upstream, compared)
                 }),
         )
@@ -80,9 +80,9 @@ impl Situation {
         let [mut unread, mut sampled, mut late] = [const { BTreeSet::new() }; 3];
         for (copy, upstream, compared) in forks {
             match compared {
-                Ok((Some(fork), _)) => self.forks.extend([(copy, (upstream, fork))]),
-                Ok((None, true)) => {}
-                Ok((None, false)) => sampled.extend([self.label(&copy)]),
+                Ok(Comparison::Parted(fork)) => self.forks.extend([(copy, (upstream, fork))]),
+                Ok(Comparison::NoDifference) => {}
+                Ok(_) => sampled.extend([self.label(&copy)]),
                 Err(Unread::NotPossible) => unread.extend([self.label(&copy)]),
                 Err(Unread::Late) => late.extend([self.label(&copy)]),
             }
@@ -126,7 +126,7 @@ impl Situation {
         (name, upstream): (UpstreamName<'_>, &StreamKey),
         backups: Option<&SystemBackups>,
         deadline: Instant,
-    ) -> Result<Link<'_>, Unread> {
+    ) -> Result<ForkSearch<'_>, Unread> {
         let own = self.readable(copy, deadline).await?;
         let other = self.readable(upstream, deadline).await?;
         let nodes = self.last.streams[upstream].replicas.keys();
@@ -134,7 +134,7 @@ impl Situation {
         let sequences = (backups.into_iter().flat_map(|all| all.recent(upstream)))
             .map(|(backup, _)| backup.last_sequence.saturating_add(1));
         let anchors = (sequences.collect(), starts_ns.collect());
-        Ok(Link::open([own, other], name, anchors).await?)
+        Ok(ForkSearch::open([own, other], name, anchors).await?)
     }
 
     async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {

@@ -10,6 +10,7 @@ use super::result::Case::{NeedsSalvage, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_pattern};
+use crate::links::Link;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
 
@@ -89,13 +90,17 @@ impl Stream<'_> {
         }
         let upstream = self
             .situation
+            .links()
             .mirrored(self.key)
             .filter(|key| !self.situation.has_certain_loss(key));
         let upstream = upstream.and_then(|key| self.situation.last.streams.get(&key));
         // The backup would put the mirror ahead of an upstream that stays as it is.
-        if upstream.is_some_and(|one| {
-            Some(one.info.state.last_seq) < self.best_backup().map(|own| own.last_sequence)
-        }) {
+        if let Some((backup, upstream)) = self.best_backup().zip(upstream)
+            && Link::between(backup.last_sequence, upstream.info.state.last_seq)
+                .judge()
+                .lead()
+                .is_some()
+        {
             return None;
         }
         self.judge_loss(seen, loss)
@@ -153,7 +158,7 @@ impl Stream<'_> {
     /// that is ahead, and a restore would undo it.
     fn is_new_copy(self, seen: &SeenStream) -> bool {
         let Self { situation, key, .. } = self;
-        let upstreams = Vec::from_iter(situation.upstreams(key));
+        let upstreams = Vec::from_iter(situation.links().upstreams(key));
         let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
         let is_later = |backup: &Backup| {
             created_ns.map(i128::from) > Some(backup.taken_at.unix_timestamp_nanos())

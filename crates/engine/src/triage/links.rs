@@ -1,6 +1,4 @@
-//! Judges whether a mirror or a stream with sources still follows its upstreams.
-
-use serde_json::Value;
+//! Turns the verdicts on the links of a mirror or a stream with sources into findings.
 
 use super::finding::{Finding, Findings};
 use super::options::TriageOptions;
@@ -8,17 +6,24 @@ use super::outage::{Basis, Need};
 use super::result::Case::{Blocked, Healthy, Repairing, Unknown};
 use super::situation::Situation;
 use super::stream::Stream;
-use crate::audit::{describe_surplus, is_set_back_by_server};
-use crate::backup::{describe_reset, restart_source};
-use crate::copies::{
-    SourcePosition, StreamKey, UpstreamName, recreation_warning, skipped_messages,
-};
+use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::reader_of;
-use crate::survey::SeenStream;
+use crate::links::{
+    Comparison, Creation, Lead, Link, Recollection, Stall, Verdict, describe_reset,
+    describe_surplus, is_set_back_by_server, recreation_warning, restart_source,
+};
 use lifeboat_archive::model::RetentionPolicy;
 use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{is_mirror, short_hash};
+
+/// The verdict on the link of a copy to one upstream.
+struct JudgedLink<'a> {
+    name: UpstreamName<'a>,
+    /// Not set if the upstream is outside of the system.
+    upstream: Option<StreamKey>,
+    verdict: Verdict,
+}
 
 /// Returns an upstream of a stream in an account. The imports are read only for the copies that exist, and the backups of the
 /// system have the others.
@@ -36,7 +41,7 @@ pub(super) fn resolve_saved(
     })
 }
 
-impl Stream<'_> {
+impl<'a> Stream<'a> {
     /// Returns what has to follow the advice to delete this copy.
     fn deletion_warning(self) -> String {
         let retention = |key: &StreamKey| {
@@ -45,89 +50,163 @@ impl Stream<'_> {
                 seen.info.settings().retention()
             })
         };
-        let mut upstreams = (self.situation.upstreams(self.key)).map(|(_, key)| retention(&key));
+        let mut upstreams =
+            (self.situation.links().upstreams(self.key)).map(|(_, key)| retention(&key));
         let interest = upstreams.find(|policy| *policy == RetentionPolicy::Interest);
         recreation_warning(retention(self.key), interest.unwrap_or_default())
     }
 
+    /// Judges each link as it is now.
+    fn judge_links(self) -> Vec<JudgedLink<'a>> {
+        let Self { situation, key, .. } = self;
+        let (links, first) = (situation.links(), situation.first.streams.get(key));
+        let sources = first.map_or(&[][..], |seen| seen.info.settings().sources());
+        let progress = situation.positions.get(key).map_or(&[][..], Vec::as_slice);
+        let configs = situation
+            .last
+            .streams
+            .get(key)
+            .into_iter()
+            .flat_map(|seen| seen.info.settings().links());
+
+        let judged = configs.filter_map(|config| {
+            let name = UpstreamName::of(config)?;
+            let upstream = situation.imports.resolve(&key.account, name);
+            let mut link = links.link(key, name);
+            if let Some((_, progress)) = sources
+                .iter()
+                .zip(progress)
+                .find(|(source, _)| *source == config)
+            {
+                let recollection = Recollection {
+                    identity: progress.identity.clone(),
+                    silence: None,
+                };
+                link.position = progress.position;
+                if let Some(created) = links
+                    .upstream(key, name)
+                    .and_then(|info| info.created.as_deref())
+                {
+                    let identity = short_hash(created);
+                    let creation = Creation::Past {
+                        identity,
+                        age: None,
+                    };
+                    link.restart =
+                        recollection.restart(&creation, config["opt_start_seq"].as_u64());
+                }
+            }
+            if let Some((forked, fork)) = situation.forks.get(key)
+                && upstream.as_ref() == Some(forked)
+            {
+                link.comparison = Comparison::Parted(*fork);
+            }
+            let verdict = link.judge();
+            Some(JudgedLink {
+                name,
+                upstream,
+                verdict,
+            })
+        });
+        judged.collect()
+    }
+
+    /// Describes the worst that is wrong with its links. A missing import explains silence, and both explain a stall.
     pub(super) fn find_broken_link(self) -> Option<String> {
         let Self { situation, key, .. } = self;
-        let wait = match situation.last.can_restart_sources(key) {
+        let links = self.judge_links();
+
+        (links.iter().find_map(|link| self.describe_fork(link)))
+            .or_else(|| links.iter().find_map(|link| self.describe_lead(link)))
+            .or_else(|| {
+                Some(format!(
+                    "it {}",
+                    situation.imports.find_lacking(&situation.last, key)?
+                ))
+            })
+            .or_else(|| self.describe_silence())
+            .or_else(|| self.describe_waiting_consumer())
+            .or_else(|| links.iter().find_map(|link| self.describe_stall(link)))
+    }
+
+    /// Returns the words before a remedy that a restart of a source can make unnecessary.
+    fn advice_to_wait(self) -> &'static str {
+        match self.situation.last.can_restart_sources(self.key) {
             true => {
                 "a source can still start anew when it connects again, so wait two minutes; if it lasts, "
             }
             false => "",
-        };
-        if let Some((upstream, fork)) = situation.forks.get(key) {
-            let sign = fork.describe(&situation.label(upstream));
-            return Some(format!(
-                "{sign}; {wait}back it up, delete it, and create it again, or pass --dismiss{}",
-                self.deletion_warning()
-            ));
         }
-        let mut positions = situation.positions.get(key).into_iter().flatten();
-        if let Some(harm) = positions.find_map(|(source, own)| self.find_lead(source, own, wait)) {
-            return Some(harm + &self.deletion_warning());
-        } else if let Some(lack) = situation.imports.find_lacking(&situation.last, key) {
-            return Some(format!("it {lack}"));
-        }
-        if let Some(upstream) = situation.imports.find_silent(&situation.last, key) {
-            return Some(format!(
-                "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
-            ));
-        }
-        None
     }
 
-    /// Finds a source that is ahead of its upstream.
-    fn find_lead(self, source: &Value, position: &SourcePosition, wait: &str) -> Option<String> {
-        let Self { situation, key, .. } = self;
-        let upstream = (situation.imports).resolve(&key.account, UpstreamName::of(source)?)?;
-        let info = Some(&situation.last.streams.get(&upstream)?.info);
-        let info = info.filter(|info| info.is_from_leader())?;
-        // From 2.15 on, it begins at its start again when its upstream was created again.
-        let identities = (position.identity.as_ref()).zip(info.created.as_deref().map(short_hash));
-        let start = (source["opt_start_seq"].as_u64())
-            .filter(|_| identities.is_some_and(|(own, now)| *own != now));
-        let position = start.map_or(position.sequence, |start| start.saturating_sub(1));
-        let (label, end) = (situation.label(&upstream), info.state.last_seq);
-        let harm = skipped_messages(position, end)?;
-        Some(match situation.has_certain_loss(&upstream) {
+    fn describe_fork(self, link: &JudgedLink<'_>) -> Option<String> {
+        let Verdict::Parted(fork) = link.verdict else {
+            return None;
+        };
+        Some(format!(
+            "{}; {}back it up, delete it, and create it again, or pass --dismiss{}",
+            fork.describe(&self.situation.label(link.upstream.as_ref()?)),
+            self.advice_to_wait(),
+            self.deletion_warning()
+        ))
+    }
+
+    /// Describes a source that is ahead. [`Self::judge_mirror`] finds a mirror, because that can be restored.
+    fn describe_lead(self, link: &JudgedLink<'_>) -> Option<String> {
+        let situation = self.situation;
+        let is_source = situation.links().mirrored(self.key).is_none();
+        let (lead, upstream) = link
+            .verdict
+            .lead()
+            .zip(link.upstream.as_ref())
+            .filter(|_| is_source)?;
+
+        let label = situation.label(upstream);
+        let harm = match situation.has_certain_loss(upstream) {
             true => format!(
                 "it is ahead of its source {label}, which has lost messages; the --dry-run of its restore says where the source has to resume"
             ),
             false => format!(
-                "it is ahead of its source {label}, so {harm}; {wait}{}",
-                restart_source(end)
+                "it is ahead of its source {label}, so {}; {}{}",
+                lead.describe(),
+                self.advice_to_wait(),
+                restart_source(lead.end)
             ),
-        })
+        };
+        Some(harm + &self.deletion_warning())
     }
 
-    /// Servers up to 2.12 leave a mirror stuck for good, after it was ahead of its upstream. Any copy stops at a message that it
-    /// rejects.
-    pub(super) fn find_stall(self, seen: &SeenStream) -> Option<String> {
+    fn describe_silence(self) -> Option<String> {
+        let upstream = self.situation.links().find_silent(self.key)?;
+        Some(format!(
+            "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
+        ))
+    }
+
+    /// Describes a queue whose jobs do not reach a copy.
+    fn describe_waiting_consumer(self) -> Option<String> {
+        let consumer = self.situation.links().waiting_consumer(self.key)?;
+        let copy = reader_of(&consumer.config).map_or("its copy", |(stream, _)| stream);
+        Some(format!(
+            "{} wait for {copy}, which takes none; if that lasts, and {copy} is not full and has copied this stream beyond sequence {}, {}, with N as the first sequence that it lacks",
+            count(consumer.num_pending, "message"),
+            consumer.delivered.stream,
+            describe_reset(&self.key.name, &consumer.name, "N")
+        ))
+    }
+
+    fn describe_stall(self, link: &JudgedLink<'_>) -> Option<String> {
         let Self { situation, key, .. } = self;
-        if let Some(consumer) = situation.waiting_consumer(key, seen) {
-            let copy = reader_of(&consumer.config).map_or("its copy", |(stream, _)| stream);
-            return Some(format!(
-                "{} wait for {copy}, which takes none; if that lasts, and {copy} is not full and has copied this stream beyond sequence {}, {}, with N as the first sequence that it lacks",
-                count(consumer.num_pending, "message"),
-                consumer.delivered.stream,
-                describe_reset((&key.name, &consumer.name), "N")
-            ));
-        } else if !situation.is_stalled(key, seen) {
+        let Verdict::Stalled(stall) = &link.verdict else {
             return None;
-        } else if let Some(source) = situation.lagging_source(key, seen) {
+        };
+        if let Stall::Source { lag } = stall {
             return Some(format!(
-                "it takes no messages, although its source {} has {} more; if that lasts, it is full or rejects the next one, which the log of its leader shows",
-                source.name, source.lag
+                "it takes no messages, although its source {} has {lag} more; if that lasts, it is full or rejects the next one, which the log of its leader shows",
+                link.name.name
             ));
         }
-        let upstream = situation.mirrored(key)?;
-        let (own, end) = (
-            seen.info.state,
-            situation.last.streams.get(&upstream)?.info.state.last_seq,
-        );
+
         let remedy = match situation.is_lasting {
             true => format!(
                 "if that lasts two minutes and it is not full, back it up, delete it, and create it again{}",
@@ -135,13 +214,12 @@ impl Stream<'_> {
             ),
             false => String::from("raise --time-limit to see whether that lasts"),
         };
-        (own.last_seq < end).then(|| {
-            format!(
-                "it stays at sequence {} of {end} of {}; {remedy}",
-                own.last_seq,
-                situation.label(&upstream)
-            )
-        })
+        Some(format!(
+            "it stays at sequence {} of {} of {}; {remedy}",
+            situation.last.streams.get(key)?.info.state.last_seq,
+            situation.links().upstream(key, link.name)?.state.last_seq,
+            situation.label(link.upstream.as_ref()?)
+        ))
     }
 
     /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
@@ -181,16 +259,17 @@ impl Stream<'_> {
             let key = resolve_saved((situation, self.options), &self.key.account, name)?;
             let (upstream, label) = (findings.get(&key)?, situation.label(&key));
             let end = upstream.end(situation, &key);
-            let reason = match end {
-                None if upstream.has_open_loss(situation, &key) => return Some(Finding::new(Unknown, format!(
+            let lead = end.and_then(|end| Link::between(backup.last_sequence, end).judge().lead());
+            let reason = match lead.filter(|_| is_mirror(config)) {
+                None if end.is_none() && upstream.has_open_loss(situation, &key) => return Some(Finding::new(Unknown, format!(
                     "it has lost messages that {} has, but would skip those of its upstream {label} after a restore; restore that stream first, or keep it and create this one again",
                     self.place(backup)
                 ))),
-                Some(end) if is_mirror(config) && end < backup.last_sequence => {
+                Some(Lead { end, .. }) => {
                     format!("its newest backup is ahead of sequence {end} of {label}, at which that ends")
                 }
-                None | Some(_) if self.can_fit(backup, (&key, upstream)) => return None,
-                None | Some(_) => format!("its newest backup has other messages than {label}, which was restored or created again"),
+                None if self.can_fit(backup, (&key, upstream)) => return None,
+                None => format!("its newest backup has other messages than {label}, which was restored or created again"),
             };
             let (loss, place) = (format!("it has lost messages, and {reason}"), self.place(backup));
             // An earlier backup of a stream with sources lacks the messages of its other ones too.
@@ -231,9 +310,10 @@ impl Stream<'_> {
         let Self { situation, key, .. } = self;
         let mirror = (situation.first.streams.get(key))
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
-        let upstream = self.situation.mirrored(self.key)?;
+        let upstream = self.situation.links().mirrored(self.key)?;
         let end = self.end_after_catching_up(&upstream, findings)?;
-        let harm = skipped_messages(mirror.info.state.reached_sequence(), end)?;
+        let link = Link::between(mirror.info.state.reached_sequence(), end);
+        let harm = link.judge().lead()?.describe();
         let reason = format!(
             "it is ahead of sequence {end} of {}, so {harm}, and it has the only copy of the later ones",
             situation.label(&upstream)

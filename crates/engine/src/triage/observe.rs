@@ -6,17 +6,18 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use lifeboat_wait::pause_for;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::timeout;
 
 use super::finding::list;
 use super::options::TriageOptions;
 use super::result::NodeState;
-use super::situation::Situation;
+use super::situation::{Situation, SourceProgress};
 use crate::audit::{LASTING, Severity, SystemBackups, account_names, find_obstacles};
-use crate::backup::{BackupError, Copied, Result, find_position, for_each_account};
-use crate::copies::{SourcePosition, StreamKey};
+use crate::backup::{BackupError, Result, for_each_account};
+use crate::copies::StreamKey;
 use crate::jetstream::{Connection, StreamInfo};
+use crate::links::{Copied, find_position};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, UNLISTED_JWTS, is_same_node,
 };
@@ -276,8 +277,8 @@ impl Situation {
                 && now.consumers.values().all(Option::is_some);
             (is_led || now.quorum(self.call()).survives.is_none())
                 && self.differences(key, now).is_empty()
-                && !self.is_stalled(key, now)
-                && self.waiting_consumer(key, now).is_none()
+                && !self.links().has_stopped(key)
+                && self.links().waiting_consumer(key).is_none()
         };
         (self.call().is_led() || self.lacks_meta_quorum())
             && self.health.streams.is_empty()
@@ -331,18 +332,18 @@ impl Situation {
     }
 }
 
-/// Returns the sources of a stream with their positions, unless one of them is unknown.
-async fn read_positions(
-    login: &Connection,
-    copy: &StreamInfo,
-) -> Option<Vec<(Value, SourcePosition)>> {
+/// Returns the progress of each source of a stream, unless one of them is unknown.
+async fn read_positions(login: &Connection, copy: &StreamInfo) -> Option<Vec<SourceProgress>> {
     let mut positions = Vec::new();
     for source in copy.settings().sources() {
-        match find_position(login, copy, source, &[]).await.ok()? {
-            Copied::UpTo(own, _) | Copied::AtLeast(own) => positions.push((source.clone(), own)),
-            Copied::Nothing => {}
-            Copied::Unknown => return None,
+        let copied = find_position(login, copy, source, &[]).await.ok()?;
+        if let Copied::Unknown = copied {
+            return None;
         }
+        positions.push(SourceProgress {
+            position: copied.position(),
+            identity: copied.identity(),
+        });
     }
     Some(positions)
 }

@@ -124,6 +124,7 @@ impl Draft<'_> {
         }
         let is_copied = |copy| {
             self.situation
+                .links()
                 .upstreams(copy)
                 .any(|(_, upstream)| keys.contains(&upstream))
         };
@@ -315,6 +316,7 @@ impl Draft<'_> {
         let is_restored = |key: &StreamKey| keys.binary_search(key).is_ok();
         let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
             self.situation
+                .links()
                 .upstreams(key)
                 .any(|(_, one)| is_restored(&one))
                 && one.info.mirror.is_none()

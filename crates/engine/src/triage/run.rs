@@ -129,8 +129,10 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
             "streams of {unlisted} that are only on {unseen} and in no backup; to list them, it needs a meta leader and a login (--context, --creds-dir)"
         ));
     }
-    let lagging = (situation.last.streams.iter()).filter(|(key, one)| {
-        situation.lagging_source(key, one).is_some() && !situation.is_stalled(key, one)
+    let lagging = (situation.last.streams.iter()).filter(|(key, seen)| {
+        let earlier = situation.first.streams.get(*key);
+        let has_lagged = earlier.is_some_and(|earlier| earlier.info.has_lagging_source());
+        has_lagged && seen.info.has_lagging_source() && !situation.links().has_stopped(key)
     });
     let lagging = list(&Vec::from_iter(
         lagging.map(|(key, _)| situation.label(key)),

@@ -23,8 +23,9 @@ use super::links::resolve_saved;
 use super::options::TriageOptions;
 use super::situation::{Situation, UnfitBackup};
 use crate::audit::SystemBackups;
-use crate::backup::{SearchBudget, StayingUpstream, for_each_account};
+use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
+use crate::links::{Link, SearchBudget, StayingUpstream};
 use lifeboat_archive::model::continuity::{CopyDoubt, Fit};
 
 impl Situation {
@@ -83,7 +84,8 @@ impl Situation {
         let (saved, _) = backups.recent(copy).next()?;
         let is_in_order = self.last.streams.get(copy).is_some_and(|own| {
             let reached = own.info.state.reached_sequence();
-            let is_ahead = own.info.mirror.is_some() && info.state.last_seq < reached;
+            let lead = Link::between(reached, info.state.last_seq).judge().lead();
+            let is_ahead = own.info.mirror.is_some() && lead.is_some();
             own.info.state.messages > 0 && saved.last_sequence <= reached && !is_ahead
         });
         let is_readable =

@@ -3,15 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
-use serde_json::Value;
+
 use time::OffsetDateTime;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Facts, Obstacle, Severity, compare_replicas};
-use crate::backup::is_waiting;
-use crate::copies::{STARTS, SourcePosition, StreamKey, UpstreamName};
-use crate::forks::Fork;
-use crate::jetstream::{Connection, ConsumerInfo, UpstreamInfo};
+use crate::copies::StreamKey;
+use crate::jetstream::{Connection, ConsumerInfo};
+use crate::links::{Fork, Position, SurveyedLinks};
 use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
 use lifeboat_archive::model::parse_time_ns;
 
@@ -23,6 +22,13 @@ const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 pub(super) struct UnfitBackup {
     pub(super) copy: (StreamKey, OffsetDateTime),
     pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
+}
+
+/// How far a stream has copied one of its sources.
+pub(super) struct SourceProgress {
+    pub(super) position: Position,
+    /// The creation of the upstream that its last message is from.
+    pub(super) identity: Option<String>,
 }
 
 #[derive(Default)]
@@ -51,8 +57,8 @@ pub(super) struct Situation {
     pub(super) expired: BTreeSet<String>,
     /// The accounts of which a backup has a newer JWT than the servers.
     pub(super) outdated: BTreeSet<String>,
-    /// How far the streams have copied each of their sources, before the last survey. That needs a login.
-    pub(super) positions: BTreeMap<StreamKey, Vec<(Value, SourcePosition)>>,
+    /// The progress of each source of a stream, in the order of its configuration at the first survey. That needs a login.
+    pub(super) positions: BTreeMap<StreamKey, Vec<SourceProgress>>,
     pub(super) logins: BTreeMap<String, Connection>,
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
@@ -192,75 +198,12 @@ impl Situation {
             || self.names.keys().any(|id| self.account_fault(id).is_some())
     }
 
-    /// Returns a source whose messages have waited for a stream in both surveys.
-    pub(super) fn lagging_source<'a>(
-        &self,
-        key: &StreamKey,
-        now: &'a SeenStream,
-    ) -> Option<&'a UpstreamInfo> {
-        let earlier = &self.first.streams.get(key)?.info.sources;
-        now.info.sources.iter().find(|one| {
-            let has_lagged = |own: &UpstreamInfo| {
-                (&own.name, &own.external) == (&one.name, &one.external) && own.lag > 0
-            };
-            one.lag > 0 && earlier.iter().any(has_lagged)
-        })
-    }
-
-    /// Returns a consumer of a stream that has waited in both surveys for the copy that it serves.
-    pub(super) fn waiting_consumer<'a>(
-        &self,
-        key: &StreamKey,
-        now: &'a SeenStream,
-    ) -> Option<&'a ConsumerInfo> {
-        let earlier = &self.first.streams.get(key)?.consumers;
-        now.consumers.values().flatten().find(|one| {
-            let before = earlier.get(&one.name).and_then(Option::as_ref);
-            is_waiting(one) && before.is_some_and(|own| own.delivered == one.delivered)
-        })
-    }
-
-    /// Whether messages wait for a copy, and it has taken none since the first survey.
-    pub(super) fn is_stalled(&self, key: &StreamKey, now: &SeenStream) -> bool {
-        let Some(earlier) = self.first.streams.get(key) else {
-            return false;
-        };
-        let (link, last) = (now.info.settings().mirror(), now.info.state.last_seq);
-        let Some(mirror) = &now.info.mirror else {
-            return last <= earlier.info.state.last_seq && self.lagging_source(key, now).is_some();
-        };
-        // A mirror that retries reports no lag. Without filters and gaps, it needs the newest message of its upstream.
-        let takes_all = now.info.is_full_mirror()
-            && link.is_some_and(|link| STARTS.iter().all(|name| link[name].is_null()));
-        let has_more = |upstream: StreamKey| {
-            self.first.streams.get(&upstream).is_some_and(|one| {
-                let own = one.info.state;
-                last < own.last_seq && own.messages > 0 && !own.has_gaps()
-            })
-        };
-        let lacks_newest = || match self.mirrored(key) {
-            Some(upstream) => has_more(upstream),
-            // The imports are read after the last survey.
-            None => (self.first.accounts.keys())
-                .any(|id| *id != key.account && has_more(StreamKey::new(id, &mirror.name))),
-        };
-        last <= earlier.info.state.last_seq && (mirror.lag > 0 || (takes_all && lacks_newest()))
-    }
-
-    /// Returns the stream of the system that a stream mirrors.
-    pub(super) fn mirrored(&self, key: &StreamKey) -> Option<StreamKey> {
-        let link = self.last.streams.get(key)?.info.settings().mirror()?;
-        self.imports.resolve(&key.account, UpstreamName::of(link)?)
-    }
-
-    /// Returns the streams of the system that a stream mirrors or sources, each after its name in that stream.
-    pub(super) fn upstreams<'a>(
-        &'a self,
-        key: &'a StreamKey,
-    ) -> impl Iterator<Item = (UpstreamName<'a>, StreamKey)> {
-        let config = self.last.streams.get(key).and_then(SeenStream::config);
-        let names = config.into_iter().flat_map(UpstreamName::all_of);
-        names.filter_map(|name| Some((name, self.imports.resolve(&key.account, name)?)))
+    pub(super) fn links(&self) -> SurveyedLinks<'_> {
+        SurveyedLinks {
+            first: &self.first,
+            last: &self.last,
+            imports: &self.imports,
+        }
     }
 
     /// Whether a stream can need a restore. A doubt leaves it as it is.

@@ -25,6 +25,7 @@ use crate::audit::{
 };
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
+use crate::links::{Link, Verdict};
 use crate::survey::Placement;
 use lifeboat_archive::model::count;
 
@@ -97,10 +98,10 @@ impl<'a> Stream<'a> {
             .earlier
             .iter()
             .map(|one| &one.0);
-        self.best_backup()
-            .into_iter()
-            .chain(earlier)
-            .find(|one| one.last_sequence <= end && self.can_fit(one, upstream))
+        self.best_backup().into_iter().chain(earlier).find(|one| {
+            Link::between(one.last_sequence, end).judge() == Verdict::Follows
+                && self.can_fit(one, upstream)
+        })
     }
 
     fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {

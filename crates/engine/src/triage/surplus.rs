@@ -12,10 +12,11 @@ use tokio::time::{Instant, timeout_at};
 use super::finding::list;
 use super::forks::Unread;
 use super::situation::Situation;
-use crate::audit::{UNCOUNTED, count_surplus, find_countable, visible_surplus};
+
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::StreamInfo;
+use crate::links::{UNCOUNTED, count_surplus, find_countable, visible_surplus};
 
 impl Situation {
     /// It has to run before any message is read.
@@ -59,7 +60,8 @@ impl Situation {
 
     async fn count_surplus(&self, key: &StreamKey, mirror: &StreamInfo) -> Result<u64, Unread> {
         let login = (self.logins.get(&key.account)).filter(|_| self.call().is_led());
-        let upstream = (self.mirrored(key)).filter(|one| self.last.streams.contains_key(one));
+        let upstream =
+            (self.links().mirrored(key)).filter(|one| self.last.streams.contains_key(one));
         let upstream = upstream.and_then(|one| self.logins.get(&one.account));
         let counted = count_surplus(login.ok_or(Unread::NotPossible)?, mirror, upstream);
         counted.await?.ok_or(Unread::NotPossible)

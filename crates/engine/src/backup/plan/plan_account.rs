@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::backup_span::BackupSpan;
+use super::kept_upstreams::{KeptLink, LinkRemark, check_kept_links};
 use super::missing_permissions::MissingPermissions;
 use super::permissions::check_permissions;
 use super::plan_stream::{begin_stream_plan, describe_accounts, finish_stream_plan, plan_offline};
@@ -95,6 +96,38 @@ impl AccountPlan {
         let own = planned.find(|one| one.plan.stream == stream);
         own.filter(|one| !one.plan.sends_messages())
             .map(|one| &one.backup)
+    }
+
+    pub(crate) fn add_remark(&mut self, remark: LinkRemark) {
+        match remark {
+            LinkRemark::Harm(text) => self.missing.push(text),
+            LinkRemark::Note(text) => self.notes.push(text),
+        }
+    }
+
+    /// Checks the existing copies of the streams that are kept.
+    async fn check_copies_of_kept(&mut self, target: &TargetAccount) {
+        let sent = self.streams().filter(|plan| plan.sends_messages());
+        let sent = BTreeSet::from_iter(sent.map(|plan| plan.stream.as_str()));
+
+        let mut links = Vec::new();
+        for copy in target.local_copies() {
+            let upstream = self.kept(copy.upstream.name);
+            if let Some(upstream_backup) = upstream.filter(|_| !sent.contains(copy.info.name())) {
+                let copy_backup = self.kept(copy.info.name());
+                links.push(KeptLink {
+                    copy,
+                    copy_backup: copy_backup
+                        .filter(|own| self.span.has_both([own, upstream_backup])),
+                    upstream_login: &target.connection,
+                    upstream_backup,
+                });
+            }
+        }
+
+        for remark in check_kept_links(&links).await.into_iter().flatten() {
+            self.add_remark(remark);
+        }
     }
 
     /// Moves some streams to a plan of their own.
@@ -220,6 +253,10 @@ fn plan_account_boxed<'a>(
         });
         let refused = BTreeSet::from_iter(account.not_restorable.keys().cloned());
         account.reject_copies_of(|one| one.api.is_none() && refused.contains(one.name));
+        // The plan of a system checks these copies together with those in other accounts.
+        if connection.membership().is_none() {
+            account.check_copies_of_kept(&target).await;
+        }
         Ok(account)
     })
 }

@@ -12,43 +12,33 @@
 use std::collections::BTreeMap;
 
 use futures_util::StreamExt as _;
-use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
-use super::search_budget::SearchBudget;
-use super::source_position::{Copied, find_position_within};
-use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
-use super::surviving_upstreams::{CHECK_TIMEOUT, MAX_CONCURRENT, RECREATE_MIRROR, restart_source};
+use super::surviving_upstreams::MAX_CONCURRENT;
 use super::target_account::TargetAccount;
 use super::upstream_history::is_copy_of;
-use crate::copies::{recreation_warning, short_hash, skipped_messages};
-use crate::jetstream::{Connection, StreamInfo};
+use crate::copies::short_hash;
+use crate::links::{
+    CHECK_TIMEOUT, Comparison, Copied, Creation, Doubt, Lead, Link, RECREATE_MIRROR, Reader,
+    Recollection, Restart, RunningCopy, SearchBudget, Upstream, Verdict, recreation_warning,
+    restart_source,
+};
 use lifeboat_archive::model::continuity::LastCopied;
-use lifeboat_archive::model::{count, upstream_configs};
-use lifeboat_archive::offline::is_mirror;
-
-/// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
-const IDENTITIES_SINCE_LEVEL: u64 = 5;
-
-/// The name and the position of a copy, or its harm with the remedy.
-type Outcome = Result<(String, u64), String>;
 
 /// A restored stream and a copy of it that survives.
-struct Survivor<'a> {
-    target: &'a TargetAccount,
-    backup: &'a StreamBackup,
-    plan: &'a RestorePlan,
-    /// The last sequence that the restored stream reaches without new messages.
-    end: u64,
-    copy: &'a StreamInfo,
-    /// The time of its last message, if a survey has reported it.
-    last_time_ns: Option<i64>,
-    label: &'a str,
-    /// A connection to the account of the copy.
-    reader: Option<&'a Connection>,
-    /// The configuration of the mirror or the source.
-    config: &'a Value,
+pub(crate) struct Survivor<'a> {
+    pub(crate) target: &'a TargetAccount,
+    pub(crate) backup: &'a StreamBackup,
+    pub(crate) plan: &'a RestorePlan,
+    pub(crate) copy: RunningCopy<'a>,
+}
+
+/// What a surviving copy means for the plan of its upstream.
+pub(crate) enum Survival {
+    Follows(Reader),
+    /// The harm with its remedy.
+    Harmed(String),
 }
 
 /// Adds each harmed copy to the plan of its upstream. Returns a note about streams that could not be checked.
@@ -59,36 +49,30 @@ pub(super) async fn check_copies(
     let names = streams.iter().map(|(_, plan)| plan.stream.as_str());
     let restored: BTreeMap<&str, usize> = names.zip(0..).collect();
     let budget = &SearchBudget::new(CHECK_TIMEOUT);
+
     let mut checks = Vec::new();
-    for copy in &target.streams.infos {
-        let config = copy.config.as_object();
-        let config = config.filter(|_| !restored.contains_key(copy.name()));
-        for (upstream, config) in config.into_iter().flat_map(upstream_configs) {
-            let Some(&index) = restored.get(upstream) else {
-                continue;
-            };
+    for mut copy in target.local_copies() {
+        let index = restored.get(copy.upstream.name);
+        if let Some(&index) = index.filter(|_| !restored.contains_key(copy.info.name())) {
             let (backup, plan) = &streams[index];
+            // The saved consumers name the account as it was called at the backup.
+            copy.account = backup.files.origin().account;
             let survivor = Survivor {
                 target,
                 backup,
                 plan,
-                end: end_of(backup, plan),
                 copy,
-                last_time_ns: None,
-                label: copy.name(),
-                reader: Some(&target.connection),
-                config,
             };
-            checks.push(async move { (index, survivor.judge(budget).await) });
+            checks.push(async move { (index, survivor.check(budget).await) });
         }
     }
     let checks = futures_util::stream::iter(checks).buffer_unordered(MAX_CONCURRENT);
     let mut outcomes: Vec<_> = checks.collect().await;
-    outcomes.sort_by(|(_, one), (_, other)| one.as_ref().err().cmp(&other.as_ref().err()));
-    for (index, outcome) in outcomes {
-        let (backup, plan) = &mut streams[index];
-        add_outcome(plan, outcome, backup.files.origin().account);
+    outcomes.sort_by(|(_, left), (_, right)| left.harm().cmp(&right.harm()));
+    for (index, survival) in outcomes {
+        streams[index].1.add_survivor(survival);
     }
+
     let unresponsive = target.streams.unresponsive.iter();
     let unresponsive: Vec<&str> = unresponsive.map(|stream| stream.name.as_str()).collect();
     (!unresponsive.is_empty() && !streams.is_empty()).then(|| {
@@ -106,8 +90,8 @@ pub(super) fn describe_other_domains<'a>(
 ) -> Option<String> {
     let domain = target.origin.domain.as_deref();
     let domain = domain.filter(|domain| !domain.is_empty())?;
-    let can_repeat = target.totals.api.level >= IDENTITIES_SINCE_LEVEL
-        && plans.any(|plan| plan.sends_messages() && plan.messages > 0);
+    let can_repeat =
+        target.restarts_sources() && plans.any(|plan| plan.sends_messages() && plan.messages > 0);
     can_repeat.then(|| {
         format!(
             "streams outside of domain {domain} are not checked: one that sources a restored stream copies its messages a \
@@ -117,209 +101,156 @@ pub(super) fn describe_other_domains<'a>(
     })
 }
 
-/// Like [`check_copies`], for one copy in another account.
-pub(crate) async fn check_foreign_copy(
-    target: &TargetAccount,
-    (backup, plan): (&StreamBackup, &mut RestorePlan),
-    (label, copy, config): (&str, &StreamInfo, &Value),
-    (account, last_time_ns): (&str, Option<i64>),
-    reader: Option<&Connection>,
-    budget: &SearchBudget,
-) {
-    let survivor = Survivor {
-        target,
-        backup,
-        plan,
-        end: end_of(backup, plan),
-        copy,
-        last_time_ns,
-        label,
-        reader,
-        config,
-    };
-    let outcome = survivor.judge(budget).await;
-    add_outcome(plan, outcome, Some(account.to_owned()));
-}
-
-/// A restored mirror catches up with its upstream.
-fn end_of(backup: &StreamBackup, plan: &RestorePlan) -> u64 {
-    match is_mirror(&plan.config) {
-        true => plan.last_sequence.max(plan.upstream_end),
-        false => backup.last_sequence(),
+impl Survival {
+    fn harm(&self) -> Option<&str> {
+        match self {
+            Self::Follows(_) => None,
+            Self::Harmed(harm) => Some(harm),
+        }
     }
 }
 
-fn add_outcome(plan: &mut RestorePlan, outcome: Outcome, account: Option<String>) {
-    match outcome {
-        Ok((stream, position)) => plan.advance_consumer_of(&Reader {
-            account,
-            stream,
-            position,
-        }),
-        Err(harm) if plan.missing.contains(&harm) => {}
-        Err(harm) => plan.add_harm(Some(harm)),
+impl RestorePlan {
+    pub(crate) fn add_survivor(&mut self, survival: Survival) {
+        match survival {
+            Survival::Follows(reader) => self.advance_consumer_of(&reader),
+            // Several sources of one stream can have the same harm.
+            Survival::Harmed(harm) if self.missing.contains(&harm) => {}
+            Survival::Harmed(harm) => self.add_harm(Some(harm)),
+        }
     }
 }
 
 impl Survivor<'_> {
-    async fn judge(&self, budget: &SearchBudget) -> Outcome {
-        let (position, harm) = match self.copy.settings().is_mirror() {
-            true => self.judge_mirror(budget).await,
-            false => self.judge_source(budget).await,
+    pub(crate) async fn check(&self, budget: &SearchBudget) -> Survival {
+        let link = match self.copy.is_mirror() {
+            true => self.read_mirror(budget).await,
+            false => self.read_source(budget).await,
         };
-        match harm {
+
+        match self.describe(&link.judge()) {
             Some(harm) => {
-                let own = self.copy.settings().retention();
-                Err(harm + &recreation_warning(own, self.plan.settings().retention()))
+                let own = self.copy.info.settings().retention();
+                Survival::Harmed(harm + &recreation_warning(own, self.plan.settings().retention()))
             }
-            None => Ok((self.copy.name().to_owned(), position)),
+            None => Survival::Follows(self.copy.reader_at(link.known_position().unwrap_or(0))),
         }
     }
 
-    /// Returns its position, and its harm.
-    async fn judge_mirror(&self, budget: &SearchBudget) -> (u64, Option<String>) {
-        let (copy, last, end) = (self.label, self.copy.state.reached_sequence(), self.end);
-        let Some(harm) = skipped_messages(last, end) else {
-            let time_ns = self.fetch_last_time(budget).await;
-            let copied = LastCopied::of_mirror(last, time_ns, self.copy.state.messages > 0);
-            return (last, self.fork(&copied).await);
-        };
-        let harm = format!(
-            "its mirror {copy} is at sequence {last}, but the restored stream ends at {end}, so {harm}; before \
-             the restore, back up the mirror, which may have the only copy of the later messages, and afterwards {RECREATE_MIRROR}"
-        );
-        (last, Some(harm))
+    /// Returns the last sequence that the restored stream reaches without new messages. A mirror catches up with its upstream.
+    fn end(&self) -> u64 {
+        match self.plan.settings().is_mirror() {
+            true => self.plan.last_sequence.max(self.plan.upstream_end),
+            false => self.backup.last_sequence(),
+        }
     }
 
-    /// Returns its position, or 0 if that is unknown, and its harm.
-    async fn judge_source(&self, budget: &SearchBudget) -> (u64, Option<String>) {
+    async fn read_mirror(&self, budget: &SearchBudget) -> Link<'_> {
+        let state = self.copy.info.state;
+        let position = state.reached_sequence();
+        let mut link = Link::between(position, self.end());
+
+        if link.needs_comparison() {
+            let time_ns = self.copy.read_last_time_ns(budget).await;
+            let last = LastCopied::of_mirror(position, time_ns, state.messages > 0);
+            link.comparison = self.compare(&last).await;
+        }
+        link
+    }
+
+    async fn read_source(&self, budget: &SearchBudget) -> Link<'_> {
         // A stream with sources also has their subjects.
-        let mut subjects = self.plan.subjects();
-        if self.plan.settings().has_sources() {
-            subjects.clear();
-        }
-        let copy = (self.copy, self.config);
-        let copied = find_position_within(self.reader, copy, &subjects, budget).await;
-        let position = copied.decisive_position(self.end);
-        (
-            position.unwrap_or(0),
-            self.find_harm(copied, position).await,
-        )
-    }
-
-    async fn find_harm(&self, copied: Copied, position: Option<u64>) -> Option<String> {
-        let (identity, last) = match copied {
-            Copied::Nothing => return None,
-            Copied::UpTo(found, last) => {
-                // A source that has got other filters has begun again.
-                let is_kept = found.sequence == last.sequence;
-                (found.identity, is_kept.then_some(last))
-            }
-            Copied::AtLeast(found) => (found.identity, None),
-            Copied::Unknown => (None, None),
+        let subjects = match self.plan.settings().has_sources() {
+            true => Vec::new(),
+            false => self.plan.subjects(),
         };
-        if let Some(last) = &last
-            && let Some(fork) = self.fork(last).await
-        {
-            return Some(fork);
-        } else if !self.notices_new_stream(identity) {
-            return self.gap(position);
+        let copied = self.copy.read_position(&subjects, budget).await;
+
+        // Only a stream that loses no sequence is known to have all that its copies have.
+        let (end, existing) = (self.end(), self.plan.existing.as_ref());
+        let mut link = Link {
+            is_within_upstream: existing.is_some_and(|existing| existing.last_sequence == end),
+            restored: Some(&self.backup.scan.live),
+            restart: self.restart(&copied),
+            ..Link::new(copied.position(), Upstream::EndsAt(end))
+        };
+        if let Some(last) = copied.last_message() {
+            link.comparison = self.compare(last).await;
         }
-        // It begins at its start again, which can be beyond the end.
-        let start = self.config["opt_start_seq"].as_u64().unwrap_or(0);
-        describe_repeats((self.label, self.config), position, (self.backup, self.end))
-            .or_else(|| self.gap(Some(start.saturating_sub(1))))
+        link
     }
 
-    async fn fetch_last_time(&self, budget: &SearchBudget) -> Option<i64> {
-        if self.last_time_ns.is_some() {
-            return self.last_time_ns;
-        }
-        let request = self.reader?.last_time_ns(self.copy.name());
-        budget.run(Box::pin(request)).await?
-    }
-
-    /// Describes a copy that is not ahead, but has followed its upstream into another history.
-    async fn fork(&self, last: &LastCopied) -> Option<String> {
+    /// Compares the last copied message with the backup.
+    async fn compare(&self, last: &LastCopied) -> Comparison {
         // A restored mirror gets the later messages from its own upstream.
-        let is_covered = last.sequence <= self.backup.last_sequence();
-        (is_covered && !is_copy_of(last, self.backup).await).then(|| {
-            format!(
-                "stream {} has copied it up to sequence {}, and nothing shows that these are the messages of the backup; if \
-                 this stream was rolled back or created again since, the copy keeps the others in their place. Back up the \
-                 copy, delete it and create it again",
-                self.label, last.sequence
-            )
-        })
+        let is_later = Lead::of(last.sequence, self.backup.last_sequence()).is_some();
+        match is_later || is_copy_of(last, self.backup).await {
+            true => Comparison::NoDifference,
+            false => Comparison::Undecided(Doubt::Origin {
+                sequence: last.sequence,
+            }),
+        }
     }
 
-    /// Whether the source will start again, because the restored stream has another creation time than the one that it
-    /// remembers from a header or from its last contact.
-    fn notices_new_stream(&self, recorded: Option<String>) -> bool {
-        if self.target.totals.api.level < IDENTITIES_SINCE_LEVEL {
-            return false;
+    fn restart(&self, copied: &Copied) -> Restart {
+        if !self.copy.can_restart {
+            return Restart::No;
         }
         let existing = self.target.stream(&self.plan.stream);
         let current = existing.and_then(|info| info.created.as_deref());
-        let mut sources = self.copy.sources.iter();
-        let had_contact =
-            sources.any(|source| source.name == self.plan.stream && source.last_seen().is_some());
+        let recollection = Recollection {
+            identity: current.map(short_hash).or(copied.identity()),
+            silence: self.copy.silence(&self.copy.info.sources),
+        };
+
         // Only a standalone server takes the creation time from the archive.
-        let meta = self.backup.scan.meta.as_ref();
-        let kept = meta.and_then(|meta| meta.created.as_deref());
-        let kept = kept.filter(|_| self.target.connection.is_standalone());
-        match current.map(short_hash).or(recorded) {
-            Some(remembered) => kept.map(short_hash) != Some(remembered),
-            None => had_contact && kept.is_none(),
-        }
+        let saved = self
+            .backup
+            .scan
+            .meta
+            .as_ref()
+            .and_then(|meta| meta.created.as_deref());
+        let creation = match saved.filter(|_| self.target.connection.is_standalone()) {
+            Some(created) => Creation::Past {
+                identity: short_hash(created),
+                age: None,
+            },
+            None => Creation::Planned,
+        };
+        recollection.restart(&creation, self.copy.start())
     }
 
-    /// Describes the messages that a source skips.
-    fn gap(&self, position: Option<u64>) -> Option<String> {
-        let (copy, end) = (self.label, self.end);
-        let remedy = restart_source(end);
-        if let Some(position) = position {
-            let harm = skipped_messages(position, end)?;
-            return Some(format!(
-                "stream {copy} has sourced it up to sequence {position}, but the restored stream ends at {end}, so \
-                 {harm}; {remedy}"
-            ));
-        }
-        let existing = self.plan.existing.as_ref();
-        // A stream that ends earlier has lost what its copies have.
-        let may_be_ahead = existing.is_none_or(|existing| existing.last_sequence != end);
-        may_be_ahead.then(|| {
-            format!(
+    fn describe(&self, verdict: &Verdict) -> Option<String> {
+        let copy = &self.copy.label;
+        Some(match verdict {
+            Verdict::Follows => return None,
+            Verdict::Skips(lead @ Lead { position, end }) if self.copy.is_mirror() => format!(
+                "its mirror {copy} is at sequence {position}, but the restored stream ends at {end}, so {}; before \
+                 the restore, back up the mirror, which may have the only copy of the later messages, and afterwards {RECREATE_MIRROR}",
+                lead.describe()
+            ),
+            Verdict::Skips(lead @ Lead { position, end }) => format!(
+                "stream {copy} has sourced it up to sequence {position}, but the restored stream ends at {end}, so {}; {}",
+                lead.describe(),
+                restart_source(*end)
+            ),
+            Verdict::Repeats(repeats) => repeats.describe(copy),
+            Verdict::Unknown(Doubt::Origin { sequence }) => format!(
+                "stream {copy} has copied it up to sequence {sequence}, and nothing shows that these are the messages of the backup; if \
+                 this stream was rolled back or created again since, the copy keeps the others in their place. Back up the \
+                 copy, delete it and create it again"
+            ),
+            Verdict::Unknown(Doubt::Position { end }) => format!(
                 "stream {copy} sources it, and its position is unknown: if it has copied sequences after {end}, it \
-                 will skip as many new messages; in that case, {remedy}"
-            )
+                 will skip as many new messages; in that case, {}",
+                restart_source(*end)
+            ),
+            Verdict::Parted(_)
+            | Verdict::SetBack(_)
+            | Verdict::Stalled(_)
+            | Verdict::Unknown(_) => {
+                format!("it is unknown whether stream {copy} follows it; run `lifeboat triage`")
+            }
         })
     }
-}
-
-/// Describes the messages of a backup that a source at this position copies again.
-pub(crate) fn describe_repeats(
-    (label, source): (&str, &Value),
-    position: Option<u64>,
-    (backup, end): (&StreamBackup, u64),
-) -> Option<String> {
-    let copied = position.unwrap_or(u64::MAX).min(end);
-    let start = source["opt_start_seq"].as_u64().unwrap_or(0);
-    let live = &backup.scan.live;
-    let again = (live.rank(copied)).saturating_sub(live.rank(start.saturating_sub(1)));
-    let start = match position {
-        Some(_) => copied.saturating_add(1).to_string(),
-        None => format!(
-            "the first sequence that it lacks, at most {},",
-            copied.saturating_add(1)
-        ),
-    };
-    (again > 0).then(|| {
-        format!(
-            "stream {label} sources it, and will copy up to {} a second time, because servers from 2.15 on treat a \
-             restored stream as a new one; set opt_start_seq of that source to {start} before the restore. \
-             If it is too late for that, back up that stream, delete it and create it again",
-            count(again, "message")
-        )
-    })
 }

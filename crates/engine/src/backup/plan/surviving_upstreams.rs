@@ -1,7 +1,6 @@
 //! Finds restored mirrors, and restored streams with sources, that are ahead of their upstream, or of another history than it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _};
 use serde_json::{Map, Value};
@@ -9,34 +8,19 @@ use tokio::time::{Instant, timeout_at};
 
 use super::backup_span::BackupSpan;
 use super::restore_plan::RestorePlan;
-use super::search_budget::SearchBudget;
-use super::sourcing_consumers::Reader;
+
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use super::upstream_history::{
-    StayingUpstream, describe_doubt, fit_backups, read_last_copied, with_removed,
-};
+use super::upstream_history::{read_last_copied, with_removed};
+use super::upstream_state::{SavedCopy, Upstream, UpstreamState};
 use crate::backup::error::Result;
-use crate::copies::{UpstreamName, recreation_warning, skipped_messages};
-use crate::jetstream::{Connection, ConsumerList, StreamInfo};
-use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied};
+use crate::copies::UpstreamName;
+use crate::links::{CHECK_TIMEOUT, Doubt, Reader, SearchBudget, Verdict};
+use lifeboat_archive::model::continuity::LastCopied;
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{SourcePositions, is_mirror};
 
 pub(super) const MAX_CONCURRENT: usize = 16;
-/// How long the requests of one check may take together. A lost region must not delay a restore for long.
-pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The remedy for a mirror that is ahead. A mirror cannot be moved back.
-pub(super) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
-
-/// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
-pub(crate) fn restart_source(upstream_last: u64) -> String {
-    format!(
-        "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}; for a queue as upstream, remove the source in one update and add it in the next. If the upstream has got messages since it went back, start at the first of those. Or back up the stream, delete it and create it again",
-        upstream_last.saturating_add(1)
-    )
-}
 
 /// Why a restored copy can skip messages of an upstream.
 #[derive(Debug)]
@@ -46,151 +30,6 @@ pub struct Misfit {
     pub text: String,
     /// Whether the harm is known. Otherwise nothing rules it out.
     pub is_certain: bool,
-}
-
-/// An upstream of a restored stream.
-struct Upstream<'a> {
-    label: String,
-    key: String,
-    state: UpstreamState<'a>,
-}
-
-/// What is known of an upstream.
-pub(crate) enum UpstreamState<'a> {
-    /// It will end at this sequence. Its backup is set unless that was taken together with that of the copy.
-    Restored(u64, Option<&'a StreamBackup>),
-    Staying(Box<StayingUpstream>),
-    /// Any replica responds then, and it may be behind.
-    Leaderless(Box<StreamInfo>),
-    Absent,
-    /// The reason.
-    Unknown(String),
-}
-
-impl<'a> UpstreamState<'a> {
-    /// Describes a stream that has the history of its `backup`, and ends at a sequence or at the end of that.
-    pub(crate) fn restored(
-        (backup, end): (&'a StreamBackup, u64),
-        copy: &StreamBackup,
-        span: &BackupSpan,
-    ) -> Self {
-        let other = (!span.has_both([copy, backup])).then_some(backup);
-        Self::Restored(end.max(backup.last_sequence()), other)
-    }
-
-    /// Describes a stream that exists, and is not restored. `reader` is a login that reaches it.
-    pub(crate) fn of(info: StreamInfo, reader: Option<Connection>) -> Self {
-        match info.is_from_leader() {
-            true => Self::Staying(Box::new(StayingUpstream { info, reader })),
-            false => Self::Leaderless(Box::new(info)),
-        }
-    }
-}
-
-impl<'a> Upstream<'a> {
-    fn new(name: UpstreamName<'_>, state: UpstreamState<'a>) -> Self {
-        Self {
-            label: name.label(),
-            key: name.header_key(),
-            state,
-        }
-    }
-
-    fn end(&self) -> Option<u64> {
-        match &self.state {
-            UpstreamState::Restored(end, _) => Some(*end),
-            UpstreamState::Staying(one) => Some(one.info.state.last_seq),
-            UpstreamState::Leaderless(_) | UpstreamState::Absent | UpstreamState::Unknown(_) => {
-                None
-            }
-        }
-    }
-
-    /// Returns its state, if it exists and is not restored.
-    fn info(&self) -> Option<&StreamInfo> {
-        match &self.state {
-            UpstreamState::Staying(one) => Some(&one.info),
-            UpstreamState::Leaderless(info) => Some(info),
-            UpstreamState::Restored(..) | UpstreamState::Absent | UpstreamState::Unknown(_) => None,
-        }
-    }
-
-    /// Says what a copy can skip that has this upstream up to `position`.
-    async fn judge(
-        &self,
-        (backup, plan): (&StreamBackup, &mut RestorePlan),
-        (position, copied): (u64, &LastCopied),
-        (consumers, budget): (Option<&ConsumerList>, &SearchBudget),
-    ) -> Option<Misfit> {
-        let label = &self.label;
-        let copy = format!("it has copied {label} up to sequence {position}");
-        let upstream_retention = self.info().map(|info| info.settings().retention());
-        let warning = recreation_warning(
-            plan.settings().retention(),
-            upstream_retention.unwrap_or_default(),
-        );
-        let ahead = (self.end()).and_then(|end| Some((end, skipped_messages(position, end)?)));
-        let recreate = format!("create this stream again in place of its restore{warning}");
-        let unknown = |reason: &str| {
-            format!(
-                "{copy}, and it is unknown whether that stream was rolled back or created again ({reason}); if so, it keeps other messages in place of those of that stream"
-            )
-        };
-        let unread = |reason: &str| {
-            unknown(reason)
-                + ". With the logins of both accounts, `lifeboat triage` compares the messages that it has"
-        };
-        let judged = match (&self.state, ahead) {
-            (_, Some((end, harm))) => {
-                let remedy = match is_mirror(&plan.config) {
-                    true => String::from(RECREATE_MIRROR),
-                    false => restart_source(end),
-                };
-                Ok(format!(
-                    "{copy}, but that stream ends at {end}, so {harm}; restore a newer backup of {label}, or {remedy}{warning}"
-                ))
-            }
-            (UpstreamState::Absent, None) => {
-                plan.notes.push(format!(
-                    "{copy}, but that stream does not exist; restore it before clients create it, or this stream skips as many \
-                     of its new messages"
-                ));
-                return None;
-            }
-            (UpstreamState::Restored(_, other), None) => {
-                let remedy = format!("restore backups of one time, or {recreate}");
-                match fit_backups(copied, backup, (*other)?).await {
-                    Fit::Continues => return None,
-                    Fit::Parted => Ok(format!(
-                        "{copy}, but the backup of that stream has other messages there; {remedy}"
-                    )),
-                    Fit::Unknown(doubt) => {
-                        Err(format!("{}; {remedy}", unknown(describe_doubt(doubt))))
-                    }
-                }
-            }
-            (UpstreamState::Staying(one), None) => match one.fit(copied, budget).await {
-                Fit::Continues => {
-                    let reader = Reader::of(plan, backup.files.origin().account, position);
-                    Err(one.find_stall(&reader, consumers)?)
-                }
-                Fit::Parted => Ok(format!(
-                    "{copy}, but that stream has other messages there now, which it will not receive; restore {label} too, or {recreate}"
-                )),
-                Fit::Unknown(doubt @ CopyDoubt::Unrelated) => Err(format!(
-                    "{}; restore {label} too, or {recreate}",
-                    unknown(describe_doubt(doubt))
-                )),
-                Fit::Unknown(doubt) => Err(unread(describe_doubt(doubt))),
-            },
-            (UpstreamState::Leaderless(_), None) => Err(unread("it has no leader")),
-            (UpstreamState::Unknown(reason), None) => Err(unread(reason)),
-        };
-        Some(Misfit {
-            is_certain: judged.is_ok(),
-            text: judged.unwrap_or_else(|text| text),
-        })
-    }
 }
 
 /// Adds what each stream can skip of its upstreams.
@@ -228,7 +67,7 @@ pub(crate) fn readers_of(
 ) -> impl Iterator<Item = (UpstreamName<'_>, Reader)> {
     distinct_upstreams(plan).filter_map(move |name| {
         let position = *plan.positions.get(&name.header_key())?;
-        Some((name, Reader::of(plan, account.clone(), position)))
+        Some((name, plan.reader_at(account.clone(), position)))
     })
 }
 
@@ -325,18 +164,27 @@ async fn compare(
             plan.guard_waiting_jobs(info, consumers.as_ref());
             plan.guard_taken_jobs(backup, (&upstream.key, info), position);
         }
-        if position > 0 && (is_mirror || kept.contains(&upstream.key)) {
-            let judged = upstream.judge(
-                (backup, plan),
-                (position, &copied),
-                (consumers.as_ref(), budget),
-            );
-            let misfit = judged.await;
-            if misfit.is_none() {
-                plan.positions.insert(upstream.key.clone(), position);
-            }
-            misfits.extend(misfit);
+        if position == 0 || !(is_mirror || kept.contains(&upstream.key)) {
+            continue;
         }
+
+        let copy = SavedCopy {
+            backup,
+            reader: plan.reader_at(backup.files.origin().account, position),
+            last: copied,
+        };
+        let verdict = upstream.judge(&copy, consumers.as_ref(), budget).await;
+        if verdict == Verdict::Unknown(Doubt::AbsentUpstream) {
+            // The upstream can be restored next.
+            plan.notes.push(upstream.describe(&verdict, plan, position));
+        } else if verdict != Verdict::Follows {
+            misfits.push(Misfit {
+                text: upstream.describe(&verdict, plan, position),
+                is_certain: matches!(verdict, Verdict::Skips(_) | Verdict::Parted(_)),
+            });
+            continue;
+        }
+        plan.positions.insert(upstream.key.clone(), position);
     }
     Ok(misfits)
 }

@@ -11,11 +11,16 @@ use tokio::sync::{Mutex, OnceCell};
 use super::placement::{Placement, check_placement};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::subject_guard::placeholder_of;
+use crate::copies::UpstreamName;
 use crate::jetstream::{
     ACCOUNT_CONNECTIONS, AccountLoading, AccountTotals, Connection, SERVER_PING, Server,
     StreamInfo, StreamListing,
 };
+use crate::links::RunningCopy;
 use lifeboat_archive::model::{Origin, SubjectPattern};
+
+/// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
+const IDENTITIES_SINCE_LEVEL: u64 = 5;
 
 /// The state of an account before a restore.
 #[derive(Debug)]
@@ -87,6 +92,32 @@ impl TargetAccount {
 
     pub(crate) fn stream(&self, name: &str) -> Option<&StreamInfo> {
         self.streams.infos.iter().find(|info| info.name() == name)
+    }
+
+    /// Whether sources notice a restored upstream on these servers.
+    pub(crate) fn restarts_sources(&self) -> bool {
+        self.totals.api.level >= IDENTITIES_SINCE_LEVEL
+    }
+
+    /// Returns the mirrors and sources whose upstreams are in this account.
+    pub(super) fn local_copies(&self) -> Vec<RunningCopy<'_>> {
+        let mut copies = Vec::new();
+        for info in &self.streams.infos {
+            for config in info.settings().links() {
+                let upstream = UpstreamName::of(config).filter(|name| name.api.is_none());
+                copies.extend(upstream.map(|upstream| RunningCopy {
+                    label: info.name().to_owned(),
+                    account: None,
+                    info,
+                    config,
+                    upstream,
+                    login: Some(&self.connection),
+                    last_time_ns: None,
+                    can_restart: self.restarts_sources() && !info.settings().is_mirror(),
+                }));
+            }
+        }
+        copies
     }
 
     /// Returns the oldest version among the servers that can get a stream with this configuration, if it is known.

@@ -1,43 +1,19 @@
-//! Reads what the model needs to decide whether a copy and its upstream have the same history.
-//!
-//! An upstream in another account can be read only if its `STREAM.INFO` and `STREAM.MSG.GET` are imported.
+//! Reads from backups what the model needs to decide whether a copy and its upstream have the same history.
 
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::search_budget::SearchBudget;
-use super::sourcing_consumers::Reader;
 use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
-use crate::continuity::first_time_ns;
+
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
-use crate::jetstream::{Connection, ConsumerList, StreamInfo};
+
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::continuity::{
-    CopiedContent, CopyDoubt, Fit, LastCopied, Mark, SavedUpstream, UpstreamStart,
+    CopiedContent, Fit, LastCopied, Mark, SavedUpstream, UpstreamStart,
 };
 use lifeboat_archive::model::{StoredMessage, copy_configs, parse_time_ns};
-
-/// An upstream that exists, and is not restored.
-#[derive(Clone)]
-pub(crate) struct StayingUpstream {
-    pub(crate) info: StreamInfo,
-    /// A login that reaches it.
-    pub(crate) reader: Option<Connection>,
-}
-
-pub(super) fn describe_doubt(doubt: CopyDoubt) -> &'static str {
-    match doubt {
-        CopyDoubt::Unrelated => "it has none of the copied messages, and the times do not fit",
-        CopyDoubt::CloseTimes => "the last copied message was removed, and the times do not decide",
-        CopyDoubt::CopiedLater => {
-            "it has stored messages after the backup of that stream, and one of them lacks the last copied message"
-        }
-        CopyDoubt::UnreadMessage => "its messages could not be read",
-        CopyDoubt::NoLogin => "its account has no login",
-    }
-}
 
 fn as_upstream(backup: &StreamBackup) -> SavedUpstream {
     let manifest = backup.files.manifest.as_ref();
@@ -157,55 +133,4 @@ async fn read_up_to(backup: &StreamBackup, last: u64) -> Option<StoredMessage> {
         read.ok().and(found)
     });
     reading.await.ok()?
-}
-
-impl StayingUpstream {
-    /// Returns its consumers, if it is a queue and they can be listed.
-    pub(super) async fn list_consumers(&self, budget: &SearchBudget) -> Option<ConsumerList> {
-        let login = self
-            .reader
-            .as_ref()
-            .filter(|_| self.info.settings().is_queue())?;
-        let listing = login.list_consumers(self.info.name());
-        budget.run(Box::pin(listing)).await
-    }
-
-    /// Describes how one of its consumers can stall a restored copy.
-    pub(super) fn find_stall(
-        &self,
-        copy: &Reader,
-        consumers: Option<&ConsumerList>,
-    ) -> Option<String> {
-        match consumers {
-            None if self.reader.is_none() || !self.info.settings().is_queue() => None,
-            Some(all) => copy.find_stall(self.info.name(), &all.infos),
-            None => Some(format!(
-                "the consumers of its upstream {} could not be listed, so it is unknown whether it receives new messages; run `lifeboat triage`",
-                self.info.name()
-            )),
-        }
-    }
-
-    /// Compares its messages up to the copied sequence with the copy.
-    pub(crate) async fn fit(&self, last: &LastCopied, budget: &SearchBudget) -> Fit {
-        let state = self.info.state;
-        let start = UpstreamStart {
-            created_ns: self.info.created.as_deref().and_then(parse_time_ns),
-            first: first_time_ns(&self.info).map(|time_ns| Mark::new(state.first_seq, time_ns)),
-        };
-        if let Some(fit) = last.fit_start(start, (state.messages > 0).then_some(state.first_seq)) {
-            return fit;
-        }
-        let Some(reader) = &self.reader else {
-            return Fit::Unknown(CopyDoubt::NoLogin);
-        };
-        let search = async {
-            let reader = reader.guarded(&self.info).await;
-            reader.message_up_to(self.info.name(), last.sequence).await
-        };
-        match budget.run(Box::pin(search)).await {
-            Some(original) => original.map_or(Fit::Continues, |original| last.fit(&original)),
-            None => Fit::Unknown(CopyDoubt::UnreadMessage),
-        }
-    }
 }

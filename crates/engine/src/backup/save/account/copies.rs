@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use futures_util::StreamExt as _;
 use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -18,13 +17,10 @@ use crate::backup::plan::backup_span::BackupSpan;
 use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::surviving_upstreams::find_misfits;
 use crate::backup::save::preflight::fetch_info;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, skipped_messages};
-use crate::jetstream::read_messages;
+use crate::copies::UpstreamName;
+use crate::links::{self, Extent, Handover, find_next_copied};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{Manifest, is_mirror};
-
-/// The number of messages of a copy that are searched for the next one from an upstream.
-const MAX_SEARCHED: u64 = 1000;
 
 /// A stream that copies another one.
 struct Link {
@@ -137,26 +133,33 @@ impl JointRun<'_, '_> {
         let (Some((copy, upstream)), Some(start)) = (self.manifests(link), start) else {
             return Ok(false);
         };
-        let start = start.state;
-        let is_resumed = self.runs[link.copy.0].summary.kept.contains(&link.copy.1);
         let is_queue = self.is_queue(&link.upstream);
         let is_followed = is_queue && self.is_queue(&link.copy) && self.may_change(&link.copy);
-        let has_removed = upstream.last_sequence.saturating_sub(upstream.messages)
-            > start.last_seq.saturating_sub(start.messages);
-        if !is_later(&upstream, &copy)
-            || !self.is_saved_now(&link.upstream)
-            || is_followed
-            || !(has_removed || is_resumed)
-        {
+        let (run, name) = (&self.runs[link.copy.0], &link.copy.1);
+        let handover = Handover {
+            start: Extent {
+                first: start.state.first_seq,
+                last: start.state.last_seq,
+                messages: start.state.messages,
+            },
+            saved: Extent {
+                first: upstream.first_sequence,
+                last: upstream.last_sequence,
+                messages: upstream.messages,
+            },
+            is_queue,
+            is_resumed: run.summary.kept.contains(name),
+        };
+        let is_saved_later = is_later(&upstream, &copy) && self.is_saved_now(&link.upstream);
+        if !is_saved_later || is_followed || !handover.can_have_gap() {
             return Ok(false);
         }
-        // Messages that were published after the start need not be in the backup.
-        let next = self.next_copied(link, &copy).await?;
-        let Some(next) = next.filter(|next| *next <= start.last_seq) else {
-            return Ok(false);
-        };
-        // The start of an earlier run is unknown. Values that were replaced since then do not count.
-        Ok(!is_resumed || is_queue || upstream.messages == 0 || next < upstream.first_sequence)
+
+        let now = fetch_info(run.connection, name).await?;
+        let next =
+            find_next_copied(run.connection, &now, &link.header_key, copy.last_sequence).await;
+        let next = next.map_err(BackupError::request(format!("reading {name}")))?;
+        Ok(next.is_some_and(|next| handover.lacks(next)))
     }
 
     /// Gives a copy the messages that its upstream may lack. Returns whether it has changed.
@@ -187,36 +190,6 @@ impl JointRun<'_, '_> {
         Ok(true)
     }
 
-    /// Returns the upstream's sequence of the first message that a copy has received from it since its backup. It is 0 if
-    /// there are too many others to find it.
-    async fn next_copied(&self, link: &Link, copy: &Manifest) -> Result<Option<u64>> {
-        let (connection, name) = (self.runs[link.copy.0].connection, &link.copy.1);
-        let now = fetch_info(connection, name).await?.state;
-        let first = copy.last_sequence + 1;
-        if link.is_mirror {
-            return Ok((first <= now.last_seq).then_some(first));
-        }
-        let first = first.max(now.first_seq);
-        let last = now.last_seq.min(first + MAX_SEARCHED);
-        let _link = connection.reserve_link(now.bytes).await;
-        let mut messages = std::pin::pin!(read_messages(connection, name, first..=last));
-        while let Some(message) = messages.next().await {
-            match message {
-                Ok(message) => {
-                    let header = message.header(SOURCE_HEADER).unwrap_or_default();
-                    if let Some(position) = SourcePosition::parse(header, &link.header_key) {
-                        return Ok(Some(position.sequence));
-                    }
-                }
-                Err(error) if error.is_message_not_found() => {}
-                Err(error) => {
-                    return Err(BackupError::request(format!("reading {name}"))(error));
-                }
-            }
-        }
-        Ok((last < now.last_seq).then_some(0))
-    }
-
     /// Marks all sequences that a copy can have as used in the backup of its upstream. Returns whether that changed it.
     async fn extend_upstream(&mut self, link: &Link, is_moved: bool) -> Result<bool> {
         let Some((copy, upstream)) = self.manifests(link) else {
@@ -234,10 +207,10 @@ impl JointRun<'_, '_> {
             false if !self.may_change(&link.copy) => return Ok(false),
             false => (fetch_info(self.runs[*index].connection, name).await?.state).last_seq,
         };
-        let ahead = last.saturating_sub(upstream.last_sequence);
-        if ahead == 0 {
+        let saved = links::Link::between(last, upstream.last_sequence).judge();
+        let Some(ahead) = saved.lead().map(links::Lead::messages) else {
             return Ok(false);
-        }
+        };
         let (run, copy) = (&mut self.runs[*index], &link.copy.1);
         if !run.may_change(name) {
             let (kind, bound) = if link.is_mirror {
@@ -259,9 +232,10 @@ impl JointRun<'_, '_> {
             },
             false => last,
         };
-        if let Some(harm) = skipped_messages(last, end) {
+        if let Some(lead) = links::Link::between(last, end).judge().lead() {
             run.report(format!(
-                "mirror {copy} is ahead of its upstream {name}, so {harm}, also after a restore; run `lifeboat triage`"
+                "mirror {copy} is ahead of its upstream {name}, so {}, also after a restore; run `lifeboat triage`",
+                lead.describe()
             ));
             return Ok(false);
         }

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
+/// How long the requests of one check may take together. A lost region must not delay a restore for long.
+pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The time that is left. Only searches that fail use it up.
 pub(crate) struct SearchBudget(Mutex<Duration>);
 

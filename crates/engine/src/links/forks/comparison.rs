@@ -7,6 +7,7 @@ use super::search::{Depth, Sample, Search};
 use crate::continuity::{own_time_ns, rules_of};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
+use crate::links::judge::{Comparison, Fork};
 use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied};
 use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
 
@@ -20,31 +21,6 @@ const DISTANCES: [u64; 7] = [3, 9, 27, 100, 400, 2000, 10_000];
 const MAX_SEARCHED: u64 = 16;
 
 type Found = Result<Option<Fork>, RequestError>;
-
-/// How a copy differs from its upstream, at a sequence of that.
-#[derive(Clone, Copy)]
-pub(crate) enum Fork {
-    Differs(u64),
-    Lacks(u64),
-    Repeats(u64),
-}
-
-impl Fork {
-    /// Describes the copy.
-    pub(crate) fn describe(self, upstream: &str) -> String {
-        match self {
-            Self::Differs(sequence) => format!(
-                "its copy of message {sequence} is not that of {upstream}, which was restored or created again, so it has skipped messages"
-            ),
-            Self::Lacks(sequence) => {
-                format!("it lacks message {sequence} of {upstream}, which its limits do not remove")
-            }
-            Self::Repeats(sequence) => {
-                format!("it has copied message {sequence} of {upstream} a second time")
-            }
-        }
-    }
-}
 
 pub(crate) struct Readable<'a> {
     pub(crate) login: Connection,
@@ -79,7 +55,7 @@ struct Sourced {
     fit: Fit,
 }
 
-pub(crate) struct Link<'a> {
+pub(crate) struct ForkSearch<'a> {
     copy: Readable<'a>,
     upstream: Readable<'a>,
     /// How the headers of a source name the upstream.
@@ -114,7 +90,7 @@ fn search_in([searched, other]: [&StreamState; 2], [first, last]: [u64; 2]) -> S
     search
 }
 
-impl<'a> Link<'a> {
+impl<'a> ForkSearch<'a> {
     /// Compares the anchors. It takes the sequences at which the upstream can have begun another history, and the times at
     /// which it can have gone back. Its creation is such a time.
     pub(crate) async fn open(
@@ -123,10 +99,10 @@ impl<'a> Link<'a> {
         (sequences, mut times_ns): (BTreeSet<u64>, BTreeSet<i64>),
     ) -> Result<Self, RequestError> {
         times_ns.extend(upstream.info.created.as_deref().and_then(parse_time_ns));
-        let mut link = Self::new(copy, upstream, name);
-        link.add_anchors(sequences, times_ns).await?;
-        link.compare(Depth::Anchors).await?;
-        Ok(link)
+        let mut search = Self::new(copy, upstream, name);
+        search.add_anchors(sequences, times_ns).await?;
+        search.compare(Depth::Anchors).await?;
+        Ok(search)
     }
 
     fn new(copy: Readable<'a>, upstream: Readable<'a>, name: UpstreamName<'_>) -> Self {
@@ -228,9 +204,13 @@ impl<'a> Link<'a> {
         Ok(())
     }
 
-    /// Whether every message of the copy was compared.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.search.is_complete() && !self.has_unread
+    /// Returns what it has found so far.
+    pub(crate) fn comparison(&self) -> Comparison {
+        match self.fork() {
+            Some(fork) => Comparison::Parted(fork),
+            None if self.search.is_complete() && !self.has_unread => Comparison::NoDifference,
+            None => Comparison::Sampled,
+        }
     }
 
     /// A mirror keeps the sequences and times of its messages. So from the sequence of a message of its upstream on, it has no
@@ -326,7 +306,7 @@ impl<'a> Link<'a> {
     }
 
     /// A source may have messages that its upstream has lost, if it went back with that and has copied the new ones too.
-    pub(crate) fn fork(&self) -> Option<Fork> {
+    fn fork(&self) -> Option<Fork> {
         let (mut lowest, mut lowest_same) = (u64::MAX, BTreeMap::new());
         let mut same = BTreeSet::new();
         for one in self.sourced.values().rev() {

@@ -4,11 +4,8 @@
 //! goes on counting the later messages, and can't return new ones at the sequences that it had skipped. Reading a message
 //! would show that too, but 2.12 then moves the mirror ahead again.
 
-use lifeboat_archive::model::count;
 use semver::Version;
 
-use super::facts::Facts;
-use super::text::names;
 use crate::copies::{StreamKey, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use crate::survey::{SeenStream, Survey};
@@ -43,17 +40,6 @@ pub(crate) fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKe
     let countable = (survey.streams.iter())
         .filter(|(_, one)| can_hide_surplus(&one.info) && is_set_back_by_server(survey, one));
     countable.map(|(key, one)| (key, &one.info))
-}
-
-/// Names the mirrors of an account that the system account can't count.
-pub(super) fn skip_counts(survey: &Survey, account: &str, facts: &mut Facts) {
-    let is_selected = |name: &str| facts.streams.iter().any(|one| one.name == name);
-    let own = find_countable(survey).filter(|(key, _)| key.account == account);
-    let own = own.map(|(_, info)| info.name());
-    let own = names(own.filter(|name| is_selected(name)), "");
-    if !own.is_empty() {
-        facts.skip_check(format!("{UNCOUNTED}: {own}"));
-    }
 }
 
 /// Returns how many more messages a mirror counts than it has, if that can be found out. `upstream` is a login for the
@@ -92,30 +78,32 @@ pub(crate) async fn count_surplus(
     })
 }
 
-/// Like [`count_surplus`], for any stream, with only the login of its own account.
-pub(super) async fn count_own_surplus(
+/// Like [`count_surplus`], for any stream. It counts only a mirror that can hide a surplus.
+pub(super) async fn find_surplus(
     login: &Connection,
     info: &StreamInfo,
+    upstream: Option<&Connection>,
 ) -> Result<Option<u64>, RequestError> {
     let is_due = can_hide_surplus(info)
         && can_be_set_back(info, None)
         && can_be_set_back(info, login.leader_version(info).await.as_ref());
-    let is_local = (info.mirror.as_ref()).is_some_and(|one| one.external.is_none());
     match is_due {
-        true => count_surplus(login, info, is_local.then_some(login)).await,
+        true => count_surplus(login, info, upstream).await,
         false => Ok(Some(visible_surplus(info))),
     }
 }
 
-/// Whether a stream is known to be such a mirror, so that no message of it may be read.
-pub(super) async fn is_set_back(login: &Connection, info: &StreamInfo) -> bool {
-    let counted = Box::pin(count_own_surplus(login, info)).await;
-    visible_surplus(info) > 0 || counted.is_ok_and(|surplus| surplus > Some(0))
+/// Like [`find_surplus`], with only the login of the stream's own account.
+pub(crate) async fn count_own_surplus(
+    login: &Connection,
+    info: &StreamInfo,
+) -> Result<Option<u64>, RequestError> {
+    let is_local = (info.mirror.as_ref()).is_some_and(|link| link.external.is_none());
+    find_surplus(login, info, is_local.then_some(login)).await
 }
 
-pub(crate) fn describe_surplus(surplus: u64) -> String {
-    format!(
-        "it counts {} more than it has, so its upstream has gone back, and it can lack later ones; keep a copy of its disk, delete it, and restore or create it again after its upstream",
-        count(surplus, "message")
-    )
+/// Whether a stream is known to be such a mirror, so that no message of it may be read.
+pub(crate) async fn is_set_back(login: &Connection, info: &StreamInfo) -> bool {
+    let counted = Box::pin(count_own_surplus(login, info)).await;
+    visible_surplus(info) > 0 || counted.is_ok_and(|surplus| surplus > Some(0))
 }

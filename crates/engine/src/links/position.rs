@@ -1,11 +1,12 @@
-//! Finds out how far a stream on the target has copied one of its sources. Servers do not report it, so it is read from
+//! Finds out how far a running stream has copied one of its sources. Servers do not report it, so it is read from
 //! the header of the newest message from that source.
 
+use futures_util::StreamExt as _;
 use serde_json::Value;
 
-use super::search_budget::SearchBudget;
+use super::judge::Position;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::jetstream::{Connection, RequestError, StreamInfo, read_messages};
 use lifeboat_archive::model::StoredMessage;
 use lifeboat_archive::model::continuity::LastCopied;
 
@@ -13,6 +14,9 @@ use lifeboat_archive::model::continuity::LastCopied;
 const MAX_SUBJECTS: usize = 32;
 /// The most sequences that are searched from the end, if other upstreams use the same subjects.
 const MAX_SEARCHED: usize = 256;
+
+/// The most messages of a copy that are searched for the next one from an upstream.
+const MAX_FOLLOWING: u64 = 1000;
 
 /// How far a stream has copied a source.
 #[derive(Debug)]
@@ -26,33 +30,62 @@ pub(crate) enum Copied {
 }
 
 impl Copied {
-    /// Returns the position, if it shows whether the copy is beyond the sequence `end` of the source.
-    pub(crate) fn decisive_position(&self, end: u64) -> Option<u64> {
+    pub(crate) fn position(&self) -> Position {
         match self {
-            Self::Nothing => Some(0),
-            Self::UpTo(found, _) => Some(found.sequence),
-            Self::AtLeast(found) => Some(found.sequence).filter(|own| *own > end),
-            Self::Unknown => None,
+            Self::Nothing => Position::At(0),
+            Self::UpTo(found, _) => Position::At(found.sequence),
+            Self::AtLeast(found) => Position::AtLeast(found.sequence),
+            Self::Unknown => Position::Unknown,
+        }
+    }
+
+    /// Returns which creation of the upstream its last message is from.
+    pub(crate) fn identity(&self) -> Option<String> {
+        match self {
+            Self::UpTo(found, _) | Self::AtLeast(found) => found.identity.clone(),
+            Self::Nothing | Self::Unknown => None,
+        }
+    }
+
+    /// Returns the message at its position. A source that has got other filters has begun again, and has none.
+    pub(crate) fn last_message(&self) -> Option<&LastCopied> {
+        match self {
+            Self::UpTo(found, last) => (found.sequence == last.sequence).then_some(last),
+            Self::Nothing | Self::AtLeast(_) | Self::Unknown => None,
         }
     }
 }
 
-/// Like [`find_position`], but the position is unknown without a `reader` for the account of the copy, after an error, and
-/// when the budget is used up.
-pub(crate) async fn find_position_within(
-    reader: Option<&Connection>,
-    (copy, source): (&StreamInfo, &Value),
-    subjects: &[&str],
-    budget: &SearchBudget,
-) -> Copied {
-    match reader {
-        _ if copy.state.last_seq == 0 => Copied::Nothing,
-        Some(reader) => {
-            let search = budget.run(find_position(reader, copy, source, subjects));
-            search.await.unwrap_or(Copied::Unknown)
-        }
-        None => Copied::Unknown,
+/// Returns the upstream's sequence of the first message that a copy has taken from it after the copy's sequence `last`. It
+/// is 0 if there are too many other messages to find it. `key` names the upstream in the headers.
+pub(crate) async fn find_next_copied(
+    connection: &Connection,
+    copy: &StreamInfo,
+    key: &str,
+    last: u64,
+) -> Result<Option<u64>, RequestError> {
+    let (state, next) = (copy.state, last + 1);
+    if copy.settings().is_mirror() {
+        return Ok((next <= state.last_seq).then_some(next));
     }
+
+    let first = next.max(state.first_seq);
+    let last = state.last_seq.min(first + MAX_FOLLOWING);
+    let _link = connection.reserve_link(state.bytes).await;
+    let mut messages = std::pin::pin!(read_messages(connection, copy.name(), first..=last));
+    while let Some(message) = messages.next().await {
+        match message {
+            Ok(message) => {
+                let header = message.header(SOURCE_HEADER).unwrap_or_default();
+                if let Some(position) = SourcePosition::parse(header, key) {
+                    return Ok(Some(position.sequence));
+                }
+            }
+            Err(error) if error.is_message_not_found() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok((last < state.last_seq).then_some(0))
 }
 
 /// Searches `copy` for its newest message from `source`, a stream with these subjects.
