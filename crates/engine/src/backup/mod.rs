@@ -47,6 +47,7 @@ pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 
+pub(crate) use plan::room::describe_system_shortages;
 pub use plan::stream_backup::StreamBackup;
 pub(crate) use plan::surviving_copies::Survivor;
 #[doc(hidden)]

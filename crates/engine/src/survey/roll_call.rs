@@ -292,6 +292,16 @@ impl RollCall {
         })
     }
 
+    /// Returns the bytes that all servers together can still store.
+    pub(crate) fn free_bytes(&self, storage: Storage) -> u64 {
+        let usages = self
+            .servers
+            .values()
+            .map(|server| server.usage(storage.usage_key()));
+        let free = usages.map(|[used, _, limit]| limit.saturating_sub(used));
+        free.fold(0, u64::saturating_add)
+    }
+
     pub(crate) fn origin(&self) -> Origin {
         let mut origin = Origin::default();
         origin.domain = Some(self.domain.clone());

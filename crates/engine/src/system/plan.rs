@@ -17,11 +17,11 @@ use super::readiness::{load_accounts, wait_ready};
 use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
-    AccountPlan, Action, BackupError, BackupSpan, Result, for_each_account, plan_account,
-    plan_account_offline,
+    AccountPlan, BackupError, BackupSpan, Result, describe_system_shortages, for_each_account,
+    plan_account, plan_account_offline,
 };
-use crate::survey::{Health, RollCall, Survey, SystemConnection};
-use lifeboat_archive::model::config::Storage;
+use crate::survey::{Health, Survey, SystemConnection};
+
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
@@ -184,7 +184,9 @@ impl SystemPlan {
         }
         let span = BackupSpan::of_system(&backup.record);
         check_copies((&system, logins), (&survey, &span), &mut self.planned).await?;
-        self.check_storage(&survey.roll_call);
+        let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
+        let shortages = describe_system_shortages(streams, &survey.roll_call);
+        self.exceeded_limits.extend(shortages);
         Ok(())
     }
 
@@ -232,32 +234,6 @@ impl SystemPlan {
                 format!("--include {pattern} matches no stream of the backup"),
             )),
             Some(_) | None => Ok(parts),
-        }
-    }
-
-    /// The plan of each account counts on the same free space.
-    fn check_storage(&mut self, call: &RollCall) {
-        for storage in Storage::ALL {
-            let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
-            let new = streams.filter(|plan| {
-                plan.action == Action::Create && plan.settings().storage() == storage
-            });
-            let needed = new
-                .map(|one| one.bytes.saturating_mul(one.replicas()))
-                .fold(0, u64::saturating_add);
-            let free = call
-                .servers
-                .values()
-                .map(|server| server.usage(storage.usage_key()));
-            let free = free
-                .map(|[used, _, limit]| limit.saturating_sub(used))
-                .fold(0, u64::saturating_add);
-            if needed > free {
-                let [needed, free] = [needed, free].map(bytesize::ByteSize);
-                self.exceeded_limits.push(format!(
-                    "the accounts need {needed} of {storage} storage, but all servers together have {free}; raise their limits, or use --exclude-account"
-                ));
-            }
         }
     }
 }

@@ -1,10 +1,9 @@
 //! Plans restores without changing anything.
 
-mod account_limits;
 pub(super) mod backup_span;
 mod deliver_subjects;
 mod existing_content;
-mod free_room;
+
 pub(super) mod kept_upstreams;
 pub(super) mod lost_streams;
 mod message_ids;
@@ -14,7 +13,7 @@ pub(super) mod missing_permissions;
 mod mqtt_state;
 pub(super) mod permissions;
 pub(super) mod placement;
-mod placement_order;
+
 pub(super) mod plan_account;
 pub(super) mod plan_archive;
 pub(super) mod plan_stream;
@@ -23,16 +22,16 @@ mod publishers;
 mod replace_check;
 pub(super) mod replaced_copies;
 pub(super) mod restore_plan;
-mod room_text;
+pub(super) mod room;
 mod sourcing_consumers;
-mod store_limits;
-mod store_probe;
+
 pub(super) mod stream_backup;
+mod stream_limits;
 pub(super) mod surroundings;
 pub(super) mod surviving_copies;
 pub(super) mod surviving_upstreams;
 pub(super) mod target_account;
 pub(super) mod upload_form;
-mod upload_room;
+
 mod upstream_history;
 pub(super) mod upstream_state;

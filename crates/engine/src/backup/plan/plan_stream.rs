@@ -6,16 +6,15 @@ use futures_util::future::BoxFuture;
 use semver::Version;
 use tracing::debug;
 
-use super::account_limits::tier_of;
 use super::backup_span::BackupSpan;
 use super::permissions::check_permissions;
 use super::publishers::detect_publisher_of_backup;
 use super::restore_plan::{Action, RestorePlan};
+use super::room::{plan_uploads, tier_of};
 use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
-use super::upload_room::plan_uploads;
 use crate::backup::error::{Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
@@ -53,7 +52,7 @@ fn plan_restore_boxed<'a>(
         let mut plan = plan_restore_into(&target, &backup, options).await?;
         let alone = vec![(&backup, &mut plan)];
         let surroundings = check_surroundings(&target, alone, &BackupSpan::default()).await?;
-        plan.obstacles.extend(surroundings.exceeded_limits);
+        plan.obstacles.extend(surroundings.exceeded);
         plan.notes.extend(describe_accounts(&backup, &target));
         plan.notes.extend(surroundings.notes);
         plan.notes.extend(target.describe_unconfirmed_loading());

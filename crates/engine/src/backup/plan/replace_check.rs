@@ -10,11 +10,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::account_limits::{exceeded_limits, tier_of};
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
+use super::room::{find_obstacles_of_way_back, tier_of};
 use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
-use super::upload_room::find_shortage_of_way_back;
 use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 use crate::continuity::first_time_ns;
@@ -126,14 +125,11 @@ impl RestorePlan {
         plan.add_existing_consumers(&target.connection).await;
         plan.plan_consumer_limit(&target.totals);
         plan.check_servers(target).await;
-        let limits = exceeded_limits(&[&plan], &target.totals);
-        plan.obstacles.extend(limits);
+
         let limits = tier_of(&target.totals, plan.replicas()).limits;
         plan.upload.requires_max_bytes = limits.max_bytes_required;
-        if plan.obstacles.is_empty() {
-            let shortage = find_shortage_of_way_back(target, &mut plan).await;
-            plan.obstacles.extend(shortage);
-        }
+        let shortages = find_obstacles_of_way_back(target, &plan).await;
+        plan.obstacles.extend(shortages);
         // Limits can be lowered below what a stream and its consumers have, and accounts can't read those of servers.
         if plan.obstacles.is_empty() {
             let rejection = plan.ask_server(&target.connection).await;

@@ -129,12 +129,8 @@ impl TargetAccount {
         servers.map(|server| server.version.clone()).min()
     }
 
-    /// Returns the number of servers in a cluster, or else in the domain, if it is known.
-    pub(super) async fn server_count(&self, cluster: Option<&str>) -> Option<usize> {
-        Some(self.servers_in(cluster).await.len()).filter(|count| *count > 0)
-    }
-
-    async fn servers_in(&self, cluster: Option<&str>) -> Vec<&Server> {
+    /// Returns the servers of a cluster, or else of the domain.
+    pub(super) async fn servers_in(&self, cluster: Option<&str>) -> Vec<&Server> {
         let servers = self
             .servers
             .get_or_init(|| self.connection.storage_servers());

@@ -18,7 +18,7 @@ const DELIVERY_BYTES: u64 = 32;
 /// An index has at most this size for each subject, unless subjects are unusually long.
 const SUBJECT_BYTES: u64 = 256;
 /// How much less a message counts in memory than in a file, at most.
-pub(super) const FILE_OVERHEAD: u64 = 18;
+const FILE_OVERHEAD: u64 = 18;
 
 /// The archive that is sent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -90,6 +90,14 @@ pub(crate) fn reservation_of(config: StreamConfig<'_>) -> u64 {
     config.max_bytes().unwrap_or(0)
 }
 
+/// Returns what the storage of a stream counts for messages that take `bytes` in files.
+pub(super) fn stored_bytes(config: StreamConfig<'_>, bytes: u64, messages: u64) -> u64 {
+    match config.is_in_memory() {
+        true => bytes.saturating_sub(messages.saturating_mul(FILE_OVERHEAD)),
+        false => bytes,
+    }
+}
+
 /// Returns the lowest `max_bytes` for a stream with `stored` bytes. With `discard: new`, the followers of 2.12 reject a message
 /// that reaches the limit exactly, and never catch up (measured).
 fn lowest_limit(stored: u64) -> u64 {
@@ -118,9 +126,9 @@ pub(super) struct StreamSize {
     /// What a block archive has besides the messages and the index.
     metadata: u64,
     /// An upper bound for the block archive of [`ArchiveChoice::Usual`].
-    usual_archive: u64,
+    pub(super) usual_archive: u64,
     is_in_memory: bool,
-    requires_max_bytes: bool,
+    pub(super) requires_max_bytes: bool,
 }
 
 impl StreamSize {
@@ -152,10 +160,8 @@ impl StreamSize {
         requires_max_bytes: bool,
     ) -> Self {
         let (bytes, messages) = (backup.bytes(), backup.scan.live.len());
-        let mut size = Self::of_stream(config, &backup.consumers, bytes, requires_max_bytes);
-        if size.is_in_memory {
-            size.stored = bytes.saturating_sub(messages.saturating_mul(FILE_OVERHEAD));
-        }
+        let stored = stored_bytes(StreamConfig::of(config), bytes, messages);
+        let mut size = Self::of_stream(config, &backup.consumers, stored, requires_max_bytes);
         let subjects = backup.files.state().and_then(|state| state.num_subjects);
         let index = subjects.unwrap_or(messages).saturating_mul(SUBJECT_BYTES);
         let rewritten = size.compact_archive().saturating_add(index.min(bytes));

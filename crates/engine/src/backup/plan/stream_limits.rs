@@ -1,0 +1,96 @@
+//! Checks the limits that an account sets for each single stream.
+
+use serde_json::Value;
+
+use super::restore_plan::RestorePlan;
+use super::room::{tier_name, tier_of};
+use crate::jetstream::AccountTotals;
+
+/// The API level from which servers limit the consumers of a stream if neither it nor its account does (2.15).
+const LIMITS_CONSUMERS_SINCE: u64 = 5;
+/// That limit, unless `default_max_consumers` changes it. No account can read it.
+const DEFAULT_MAX_CONSUMERS: usize = 1000;
+
+impl RestorePlan {
+    /// Lets the stream keep more consumers than the servers admit by default, as it does in an upgrade. A limit of its own
+    /// overrides that default while it is restored.
+    pub(super) fn plan_consumer_limit(&mut self, totals: &AccountTotals) {
+        let usage = tier_of(totals, self.replicas());
+        let own = self.config.get("max_consumers").and_then(Value::as_i64);
+        if totals.api.level < LIMITS_CONSUMERS_SINCE
+            || own > Some(0)
+            || usage.limits.max_consumers > 0
+        {
+            return;
+        }
+        let count = self.consumers.len();
+        self.lifts_consumer_limit = count > 1;
+        if count >= DEFAULT_MAX_CONSUMERS {
+            self.notes.push(format!(
+                "its {count} consumers are restored, but servers reject new ones from {DEFAULT_MAX_CONSUMERS} on, unless \
+                 default_max_consumers or the max_consumers of the stream is higher"
+            ));
+        }
+    }
+
+    /// Describes the limits of the account that apply to a single stream and that this stream exceeds.
+    pub(super) fn exceeded_stream_limits(&self, totals: &AccountTotals) -> Vec<String> {
+        let tier = tier_name(self.replicas());
+        let usage = match totals.tiers.get(&tier) {
+            Some(usage) => usage,
+            None if totals.tiers.is_empty() => &totals.usage,
+            None => {
+                let tiers: Vec<&str> = totals.tiers.keys().map(String::as_str).collect();
+                return vec![format!(
+                    "the account has no limits for streams with {} replicas (tier {tier}), only for {}; use \
+                     --replicas",
+                    self.replicas(),
+                    tiers.join(", ")
+                )];
+            }
+        };
+        let mut exceeded = Vec::new();
+        let reserved = self.config.get("max_bytes").and_then(Value::as_u64);
+        if usage.limits.max_bytes_required && reserved.is_none_or(|bytes| bytes == 0) {
+            exceeded.push(String::from(
+                "the account requires a size limit for every stream; use --set max_bytes=SIZE",
+            ));
+        }
+        let count = self.consumers.len() as u64;
+        let is_exceeded = |limit: &u64| (1..count).contains(limit);
+        let account_limit = u64::try_from(usage.limits.max_consumers).ok();
+        if let Some(limit) = account_limit.filter(is_exceeded) {
+            exceeded.push(format!(
+                "it has {count} consumers, but only {limit} are allowed"
+            ));
+        }
+        let stream_limit = self.config.get("max_consumers").and_then(Value::as_u64);
+        if let Some(limit) = stream_limit.filter(is_exceeded) {
+            exceeded.push(format!(
+                "it has {count} consumers, but its max_consumers is {limit}; use --set max_consumers={count}"
+            ));
+        }
+        exceeded
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_stream_needs_a_tier_for_its_replicas() {
+        let totals = serde_json::from_value(json!({ "tiers": { "R1": {} } })).unwrap();
+        let exceeded = |replicas: u64| {
+            let config = json!({ "num_replicas": replicas })
+                .as_object()
+                .unwrap()
+                .clone();
+            RestorePlan::new(String::from("A"), config).exceeded_stream_limits(&totals)
+        };
+        assert_eq!(exceeded(1), [""; 0]);
+        assert!(exceeded(3)[0].contains("--replicas"));
+    }
+}
