@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::jetstream::{Connection, Exporter, RequestError, UpstreamInfo};
+use crate::jetstream::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::is_mirror;
 pub(crate) use lifeboat_archive::offline::short_hash;
@@ -109,13 +109,13 @@ impl<'a> UpstreamName<'a> {
         (self.api).map_or_else(|| connection.clone(), |api| connection.with_api(api))
     }
 
-    /// Requests the last sequence. Returns `None` without a leader: any replica responds then, and it may be behind.
-    pub(crate) async fn last_sequence(
+    /// Requests the state. Returns `None` without a leader: any replica responds then, and it may be behind.
+    pub(crate) async fn state(
         self,
         connection: &Connection,
-    ) -> Result<Option<u64>, RequestError> {
+    ) -> Result<Option<StreamState>, RequestError> {
         let info = self.through(connection).stream_info(self.name).await?;
-        Ok(info.is_from_leader().then_some(info.state.last_seq))
+        Ok(info.is_from_leader().then_some(info.state))
     }
 
     /// Returns how the [`SOURCE_HEADER`] names this upstream.

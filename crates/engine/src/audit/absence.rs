@@ -13,6 +13,7 @@ use lifeboat_archive::model::Origin;
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum AbsenceKind {

@@ -1,33 +1,35 @@
 //! Audits all accounts through the system account alone. The facts come from surveys, and the checks are those of one account.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use lifeboat_wait::pause_for;
 
 use super::absence::{Absence, AbsenceKind};
 use super::account_names::account_names;
 use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
-use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT, report_unfinished_restores, skip_busy};
+use super::collect::{report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::obstacles::describe_hidden_obstacles;
 use super::omission::REGROWN;
 use super::reader::{Reader, SystemView};
+use super::settling::PACE;
+use super::stalls::{Stalls, note_stalls};
+use super::surveyed::{find_stalled_link, is_settled, stream_facts};
 use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::text::names;
-use super::upstreams::{MirrorProgress, Upstream};
-use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{Connection, DatedReport, RequestError};
+use crate::copies::StreamKey;
+use crate::jetstream::{Connection, RequestError};
 use crate::links::{SurveyedLinks, UNCOUNTED, find_countable};
-use crate::survey::{Health, Imports, Quorum, SeenStream, Survey, SystemConnection};
+use crate::survey::{Health, Observation, Observer, Pace, Quorum, Survey, SystemConnection};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
+/// The time that is planned for each survey, and for the imports.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
-/// A mirror is counted before and after its upstream.
-const MIN_SURVEYS: usize = 3;
+/// A mirror is counted before and after its upstream, which takes three surveys.
+const FURTHER_SURVEYS: u8 = 2;
 
 /// The state of a system.
 #[derive(Debug, Clone, Default)]
@@ -75,60 +77,32 @@ fn audit_system_boxed<'a>(
     backups: Option<&'a SystemBackups>,
 ) -> BoxFuture<'a, Result<SystemAudit, RequestError>> {
     Box::pin(async move {
-        let connection = &system.connection;
-        let mut health =
-            Health::check(connection, &system.roll_call, connection.request_timeout()).await;
-        let (survey, imports, mut streams) = observe(system).await?;
-        // A stream that was just deleted can have been unhealthy.
-        if !health.streams.is_empty() {
-            health.confirm(
-                &Health::check(connection, &survey.roll_call, connection.request_timeout()).await,
-            );
-        }
-        let (call, names) = (&survey.roll_call, account_names(&survey, &health, backups));
-        let mut audit = SystemAudit {
-            facts: system_facts(&survey, &health, backups),
-            meta_group: call.meta_quorum(),
-            ..SystemAudit::default()
-        };
-        for (id, name) in &names {
-            let Some(selected) = filter.streams_of(id, name) else {
-                continue;
-            };
-            let mut account = AccountAudit::new(id);
-            for seen in survey.streams_of(id) {
-                let name = seen.info.name();
-                if selected.matches(name) {
-                    account
-                        .facts
-                        .streams
-                        .extend(streams.remove(&StreamKey::new(id, name)));
-                    account
-                        .resilience
-                        .insert(name.to_owned(), Resilience::of(seen, call));
-                }
-            }
-            report_unfinished_restores(&mut account.facts);
-            skip_busy(&mut account.facts);
-            account.facts.skip_lagging_sources();
-            account.note_silent_upstreams(id, &survey, &imports);
-            skip_counts(&survey, id, &mut account.facts);
-            if let Some(backups) = backups {
+        let observation = observe(system).await?;
+        let Observation {
+            last: survey,
+            health,
+            ..
+        } = &observation;
+        let mut audit = audit_observation(&observation, filter, backups);
+
+        if let Some(backups) = backups {
+            for (name, account) in &mut audit.accounts {
+                let id = &account.id.clone();
+                let selected = filter.streams_of(id, name).unwrap_or_default();
                 let absences = compare_with_backups(
-                    (connection, &survey),
+                    (&system.connection, survey),
                     (id, name, &selected),
                     backups,
                     false,
                     &mut account.facts,
                 );
                 account.absences = absences.await;
-                account.withhold_absences(id, &survey, &health);
+                account.withhold_absences(id, survey, health);
             }
-            audit.accounts.insert(name.clone(), account);
         }
-        audit.findings = check_cluster(&survey, &health, &names, filter);
-        let facts = &mut audit.facts;
-        match check_jwts((system, &survey, &health), (&names, filter), backups, facts).await {
+
+        let (facts, names) = (&mut audit.facts, account_names(survey, health, backups));
+        match check_jwts((system, survey, health), (&names, filter), backups, facts).await {
             Ok(findings) => audit.findings.extend(findings),
             Err(error) => facts.check_unanswered(format!(
                 "whether JWTs are lost, have expired, or are older than those of the backups: {error}"
@@ -136,7 +110,7 @@ fn audit_system_boxed<'a>(
         }
         if let Some(backups) = backups {
             let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
-            backups.note_unsaved_accounts(&survey, is_selected, facts);
+            backups.note_unsaved_accounts(survey, is_selected, facts);
             if survey.streams.is_empty() && backups.is_empty() && !backups.shows_unused_system() {
                 facts.check_unanswered(NO_BACKUP);
             }
@@ -145,29 +119,92 @@ fn audit_system_boxed<'a>(
     })
 }
 
-impl AccountAudit {
-    fn new(id: &str) -> Self {
-        Self {
-            id: id.to_owned(),
-            ..Self::default()
-        }
+async fn observe(system: &SystemConnection) -> Result<Observation, RequestError> {
+    // The check also makes servers load the accounts that have streams.
+    let within = system.connection.request_timeout();
+    let health = Health::check(&system.connection, &system.roll_call, within).await;
+
+    let deadline = Instant::now() + SURVEY_WITHIN * u32::from(1 + FURTHER_SURVEYS);
+    let mut observer = Observer::begin(system, SURVEY_WITHIN, deadline, is_settled).await?;
+    observer.observation.health = health;
+    let pace = Pace {
+        min_looks: FURTHER_SURVEYS.into(),
+        ..PACE
+    };
+    observer.watch(pace).await?;
+    Ok(observer.conclude(within, SURVEY_WITHIN).await)
+}
+
+/// Returns all that needs neither the archives of the backups nor the JWTs.
+pub(crate) fn audit_observation(
+    observation: &Observation,
+    filter: &SystemFilter,
+    backups: Option<&SystemBackups>,
+) -> SystemAudit {
+    let Observation {
+        last: survey,
+        health,
+        ..
+    } = observation;
+    let names = account_names(survey, health, backups);
+    let mut audit = SystemAudit {
+        facts: system_facts(survey, health, backups),
+        findings: check_cluster(survey, health, &names, filter),
+        meta_group: survey.roll_call.meta_quorum(),
+        accounts: BTreeMap::new(),
+    };
+    if !observation.has_all_imports {
+        audit
+            .facts
+            .skip_check("whether mirrors are ahead of their upstreams in other accounts");
     }
 
-    fn note_silent_upstreams(&mut self, id: &str, survey: &Survey, imports: &Imports) {
+    let mut streams = stream_facts(observation);
+    for (id, name) in names {
+        let Some(selected) = filter.streams_of(&id, &name) else {
+            continue;
+        };
+        let mut account = AccountAudit {
+            id,
+            ..AccountAudit::default()
+        };
+        for seen in survey
+            .streams_of(&account.id)
+            .filter(|seen| selected.matches(seen.info.name()))
+        {
+            let key = StreamKey::new(&account.id, seen.info.name());
+            account.facts.streams.extend(streams.remove(&key));
+            account
+                .resilience
+                .insert(key.name, Resilience::of(seen, &survey.roll_call));
+        }
+
+        report_unfinished_restores(&mut account.facts);
+        skip_busy(&mut account.facts);
+        account.note_links(observation);
+        skip_counts(survey, &account.id, &mut account.facts);
+        audit.accounts.insert(name, account);
+    }
+    audit
+}
+
+impl AccountAudit {
+    /// Names the copies that can lack messages. A missing import explains silence, and both explain a stall.
+    fn note_links(&mut self, observation: &Observation) {
+        let mut stalls = Stalls::new();
         for copy in self.resilience.keys() {
-            let key = StreamKey::new(id, copy);
-            if let Some(lack) = imports.find_lacking(survey, &key) {
+            let key = StreamKey::new(&self.id, copy);
+            if let Some(lack) = observation.imports.find_lacking(&observation.last, &key) {
                 (self.facts).check_unanswered(format!("what {copy} lacks: it {lack}"));
-            } else if let Some(upstream) = (SurveyedLinks {
-                first: survey,
-                last: survey,
-                imports,
-            })
-            .find_silent(&key)
-            {
-                self.facts.check_unanswered(format!("whether {copy} has all messages of {upstream}, because it does not hear from it"));
+            } else if let Some(upstream) = SurveyedLinks::of(observation).find_silent(&key) {
+                self.facts.check_unanswered(format!(
+                    "whether {copy} has all messages of {upstream}, because it does not hear from it"
+                ));
+            } else if let Some(upstream) = find_stalled_link(observation, &key) {
+                stalls.insert(key.name, upstream);
             }
         }
+        note_stalls(&mut self.facts, &stalls);
     }
 
     /// What no server lists is gone only if all of them have listed and started their streams.
@@ -257,131 +294,6 @@ pub(crate) async fn compare_with_backups(
         .unwrap_or(&none)
         .compare_through(reader, facts, names)
         .await
-}
-
-pub(crate) fn facts_of(seen: &SeenStream) -> StreamFacts {
-    let leaderless = seen.consumers.iter().filter(|(_, info)| info.is_none());
-    StreamFacts {
-        name: seen.info.name().to_owned(),
-        info: Some(seen.info.clone()),
-        consumers: seen.consumers.values().flatten().cloned().collect(),
-        unresponsive_consumers: leaderless.map(|(name, _)| name.clone()).collect(),
-        ..StreamFacts::default()
-    }
-}
-
-/// Repeats the survey until the streams are settled or the time is up.
-async fn observe(
-    system: &SystemConnection,
-) -> Result<(Survey, Imports, BTreeMap<StreamKey, StreamFacts>), RequestError> {
-    let (began, connection) = (Instant::now(), &system.connection);
-    let (mut earlier, mut ends) = (BTreeMap::<StreamKey, StreamFacts>::new(), Vec::new());
-    loop {
-        let survey = Survey::take(connection, &system.roll_call, true, SURVEY_WITHIN).await?;
-        let responding = survey
-            .roll_call
-            .servers
-            .keys()
-            .filter(|name| !survey.slow.contains(*name));
-        let responding = BTreeSet::from_iter(responding.cloned());
-        let mut streams = BTreeMap::new();
-        for (key, seen) in &survey.streams {
-            streams.insert(
-                key.clone(),
-                next_facts(seen, earlier.remove(key).unwrap_or_default(), &responding),
-            );
-        }
-        let led = survey
-            .streams
-            .iter()
-            .filter(|(_, one)| one.info.is_from_leader());
-        ends.push(BTreeMap::from_iter(led.map(|(key, one)| {
-            (key.clone(), one.info.state.reached_sequence())
-        })));
-        ends.drain(..ends.len().saturating_sub(MIN_SURVEYS));
-        let is_unsettled = |one: &StreamFacts| {
-            one.is_unsettled(Some(&responding))
-                || one.leader().is_none()
-                || !one.unresponsive_consumers.is_empty()
-        };
-        if let [before, between, _] = &ends[..]
-            && (began.elapsed() >= SETTLE_TIMEOUT
-                || !(streams.values().any(is_unsettled)
-                    || survey.streams.values().any(SeenStream::is_connecting)))
-        {
-            let imports = Imports::read(connection, &survey, connection.request_timeout()).await;
-            for (key, stream) in &mut streams {
-                let copy = &survey.streams[key].info;
-                for info in copy.upstreams() {
-                    let upstream = imports.resolve(&key.account, UpstreamName::of_report(info));
-                    let end = upstream
-                        .as_ref()
-                        .and_then(|one| between.get(one))
-                        .filter(|_| copy.is_full_mirror());
-                    let progress =
-                        end.zip(before.get(key))
-                            .map(|(&upstream, &before)| MirrorProgress {
-                                upstream,
-                                before,
-                                after: copy.state.reached_sequence(),
-                            });
-                    // The copy of a deleted stream is an archive.
-                    if upstream.is_none_or(|one| survey.streams.contains_key(&one)) {
-                        stream.upstreams.push(Upstream {
-                            info: info.clone(),
-                            progress,
-                        });
-                    }
-                }
-            }
-            return Ok((survey, imports, streams));
-        }
-        earlier = streams;
-        pause_for(POLL_INTERVAL).await;
-    }
-}
-
-fn next_facts(
-    seen: &SeenStream,
-    earlier: StreamFacts,
-    responding: &BTreeSet<String>,
-) -> StreamFacts {
-    let mut facts = StreamFacts {
-        comparison: earlier.comparison,
-        ..facts_of(seen)
-    };
-    // A server reads a consumer after its stream, so only an earlier position can show that it is ahead.
-    for consumer in facts
-        .consumers
-        .iter_mut()
-        .filter(|one| one.delivered.stream > seen.info.state.last_seq)
-    {
-        if let Some(before) = earlier
-            .consumers
-            .iter()
-            .find(|one| one.name == consumer.name)
-        {
-            consumer.clone_from(before);
-        }
-    }
-    let reports = Vec::from_iter(responding.iter().map(|node| {
-        let mut report = DatedReport::default();
-        report.server.name.clone_from(node);
-        if let Some(replica) = seen.replicas.get(node) {
-            report
-                .server
-                .replicas
-                .insert(facts.name.clone(), replica.state);
-            report.first_times_ns.extend(
-                replica
-                    .first_time_ns
-                    .map(|time_ns| (facts.name.clone(), time_ns)),
-            );
-        }
-        report
-    }));
-    facts.record_replicas(&reports);
-    facts
 }
 
 /// Names the mirrors of an account that the system account can't count.

@@ -108,6 +108,7 @@ pub(super) struct Candidate {
 
 /// A sealed backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub struct Backup {
     /// The directory.
     pub path: PathBuf,

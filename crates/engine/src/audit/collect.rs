@@ -1,16 +1,15 @@
 //! Collects the state of streams and consumers and, through the system account, of every replica.
 
 use std::collections::BTreeSet;
-use std::pin::pin;
-use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use lifeboat_wait::pause_for;
 
 use super::collect_upstreams;
 use super::facts::{Facts, StreamFacts};
 use super::replica_counts::Agreement;
+use super::settling::{MAX_UNSETTLED, ReplicaPoller, settle};
+use super::stalls::note_stalls;
 use super::text::names;
 use crate::backup::{has_marker, withdrawn_subjects};
 use crate::jetstream::{
@@ -20,11 +19,6 @@ use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX};
 
 /// The number of streams whose consumers are listed concurrently.
 const MAX_CONCURRENT: usize = 8;
-/// The number of unsettled streams whose state is requested concurrently.
-const MAX_UNSETTLED: usize = 64;
-/// How long to repeat requests whose results may only be temporary.
-pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Collects the state of an account and, through the system account, of each server's replicas.
 ///
@@ -67,7 +61,7 @@ fn observe_boxed<'a>(
         (facts.streams).retain(|stream| placeholder_for(&stream.name).is_none());
         collect_consumers(connection, &mut facts).await;
         refresh_overtaken(connection, &mut facts).await;
-        collect_upstreams::collect(connection, &mut facts).await;
+        let mirrored = collect_upstreams::collect(connection, &mut facts).await;
         collect_upstreams::count_surpluses(connection, &mut facts).await;
         let mut poller = None;
         match system {
@@ -82,9 +76,9 @@ fn observe_boxed<'a>(
             )),
         },
     }
-        settle(connection, poller.as_ref(), &mut facts.streams).await;
+        let stalls = settle(connection, poller.as_ref(), &mut facts.streams, &mirrored).await;
         skip_busy(&mut facts);
-        facts.skip_lagging_sources();
+        note_stalls(&mut facts, &stalls);
         Ok(facts)
     })
 }
@@ -213,103 +207,6 @@ async fn refresh_overtaken(connection: &Connection, facts: &mut Facts) {
                     facts.check_unanswered(check);
                 }
             }
-        }
-    }
-}
-
-/// Requests the state of replicas from the servers that have them.
-struct ReplicaPoller<'a> {
-    system: &'a Connection,
-    account: String,
-    /// The servers that responded to the first request.
-    servers: BTreeSet<String>,
-}
-
-impl<'a> ReplicaPoller<'a> {
-    /// Requests the state of all replicas, and records the servers that do not respond.
-    async fn start(
-        connection: &Connection,
-        system: &'a Connection,
-        facts: &mut Facts,
-    ) -> Result<Self, RequestError> {
-        let account = connection.account_name().await?;
-        let holders = facts.streams.iter().flat_map(StreamFacts::holders);
-        let expected: BTreeSet<_> = holders.map(str::to_owned).collect();
-        let within = connection.request_timeout();
-        // A stream that does not respond may be on any server.
-        let is_all_known = facts.streams.iter().all(|stream| stream.info.is_some());
-        let until = is_all_known.then_some(&expected);
-        let reports = system.dated_reports(&account, until, within).await?;
-        let servers: BTreeSet<_> = reports
-            .iter()
-            .map(|report| report.server.name.clone())
-            .collect();
-        for name in expected.difference(&servers) {
-            facts.check_unanswered(format!(
-                "state of the replicas on {name}: the server does not respond"
-            ));
-        }
-        for stream in &mut facts.streams {
-            stream.record_replicas(&reports);
-        }
-        let delays = reports.into_iter();
-        let delays = delays.map(|report| (report.server.name, report.server.sync_delay));
-        facts.sync_delays = Some(delays.collect());
-        Ok(Self {
-            system,
-            account,
-            servers,
-        })
-    }
-
-    /// Requests the state of the replicas again. Without a response, the previous state remains.
-    async fn refresh(&self, streams: &mut [StreamFacts]) {
-        let (system, servers) = (self.system, Some(&self.servers));
-        let reports = system.dated_reports(&self.account, servers, system.request_timeout());
-        if let Ok(reports) = reports.await {
-            for stream in streams {
-                stream.record_replicas(&reports);
-            }
-        }
-    }
-}
-
-/// Requests the state of unsettled streams again until they are settled or the time is up: a replica may be catching
-/// up, or replicas were counted while messages arrived.
-async fn settle(
-    connection: &Connection,
-    poller: Option<&ReplicaPoller<'_>>,
-    streams: &mut [StreamFacts],
-) {
-    let began = Instant::now();
-    let responding = poller.map(|poller| &poller.servers);
-    let is_unsettled = |stream: &StreamFacts| stream.is_unsettled(responding);
-    while streams.iter().any(is_unsettled) {
-        pause_for(POLL_INTERVAL).await;
-        let unsettled = streams.iter().enumerate();
-        let unsettled = unsettled.filter(|(_, stream)| is_unsettled(stream));
-        let unsettled: Vec<_> = unsettled
-            .map(|(index, stream)| (index, stream.name.clone()))
-            .collect();
-        let requests = unsettled.into_iter().map(|(index, name)| async move {
-            let info = connection.stream_info(&name).await;
-            (index, info)
-        });
-        // Streams that do not respond must not delay the comparison of the others.
-        let responses = futures_util::stream::iter(requests).buffer_unordered(MAX_UNSETTLED);
-        let mut responses = pin!(responses.take_until(pause_for(SETTLE_TIMEOUT)));
-        while let Some((index, info)) = responses.next().await {
-            // Without a response, the previous state remains.
-            if let Ok(info) = info {
-                streams[index].info = Some(info);
-            }
-        }
-        if let Some(poller) = poller {
-            poller.refresh(streams).await;
-        }
-        // Replicas that were counted only once may differ because clients publish.
-        if began.elapsed() >= SETTLE_TIMEOUT {
-            return;
         }
     }
 }

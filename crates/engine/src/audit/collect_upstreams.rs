@@ -1,20 +1,26 @@
 //! Compares mirrors, and streams with sources, with the streams that they copy. The `lag` that servers report is 0 while a
 //! copy is disconnected, so it says nothing about a lost region.
 
+use std::collections::BTreeMap;
+
 use futures_util::StreamExt as _;
 
 use super::facts::{Facts, StreamFacts};
 
 use super::upstreams::{MirrorProgress, Upstream};
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, RequestError, UpstreamInfo};
+use crate::jetstream::{Connection, RequestError, StreamState, UpstreamInfo};
 use crate::links::{UNCOUNTED, count_own_surplus, describe_surplus};
 
 /// The most concurrent requests. Each may take a whole timeout if a region is lost.
 const MAX_CONCURRENT: usize = 32;
 
-/// Requests the state of all upstreams. Those that were deleted are left out: their copies are archives.
-pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
+/// Requests the state of all upstreams. Those that were deleted are left out: their copies are archives. Returns
+/// the upstream of each mirror, by the name of the mirror.
+pub(super) async fn collect(
+    connection: &Connection,
+    facts: &mut Facts,
+) -> BTreeMap<String, StreamState> {
     let streams = facts.streams.iter().enumerate();
     let copied = streams.flat_map(|(index, stream)| {
         let upstreams = stream.info.iter().flat_map(|info| info.upstreams());
@@ -27,9 +33,14 @@ pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
     let requests: Vec<_> = requests.collect();
     let responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
     let responses: Vec<_> = responses.collect().await;
+    let mut mirrored = BTreeMap::new();
     for (index, info, progress) in responses {
         let progress = match progress {
-            Ok(progress) => progress,
+            Ok(Some((state, progress))) => {
+                mirrored.insert(facts.streams[index].name.clone(), state);
+                progress
+            }
+            Ok(None) => None,
             Err(error) if error.is_stream_not_found() => continue,
             Err(error) => {
                 let copy = &facts.streams[index].name;
@@ -47,6 +58,7 @@ pub(super) async fn collect(connection: &Connection, facts: &mut Facts) {
         let upstream = Upstream { info, progress };
         facts.streams[index].upstreams.push(upstream);
     }
+    mirrored
 }
 
 /// Finds the mirrors that were set back. Nothing shows what they lack, so the audit is inconclusive.
@@ -77,23 +89,27 @@ pub(super) async fn count_surpluses(connection: &Connection, facts: &mut Facts) 
     }
 }
 
+/// Returns the state of a mirror's upstream, and the progress of a mirror without filters.
 async fn compare(
     connection: &Connection,
     copy: &StreamFacts,
     upstream: &UpstreamInfo,
-) -> Result<Option<MirrorProgress>, RequestError> {
-    let last = UpstreamName::of_report(upstream)
-        .last_sequence(connection)
-        .await?;
-    let mirror = copy.info.as_ref().filter(|info| info.is_full_mirror());
-    let (Some(before), Some(last)) = (mirror, last) else {
+) -> Result<Option<(StreamState, Option<MirrorProgress>)>, RequestError> {
+    let state = UpstreamName::of_report(upstream).state(connection).await?;
+    let mirror = copy.info.as_ref().filter(|info| info.mirror.is_some());
+    let (Some(before), Some(state)) = (mirror, state) else {
         return Ok(None);
     };
+    if !before.is_full_mirror() {
+        return Ok(Some((state, None)));
+    }
+
     // New messages reach the mirror between the requests.
     let after = connection.stream_info(&copy.name).await?;
-    Ok(Some(MirrorProgress {
-        upstream: last,
+    let progress = MirrorProgress {
+        upstream: state.last_seq,
         before: before.state.reached_sequence(),
         after: after.state.reached_sequence(),
-    }))
+    };
+    Ok(Some((state, Some(progress))))
 }

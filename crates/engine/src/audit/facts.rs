@@ -8,10 +8,10 @@ use serde::Serialize;
 use super::backups::Backups;
 use super::omission::{STORAGE_LIMITS, is_routine};
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
-use super::text::names;
+
 use super::upstreams::Upstream;
 use crate::continuity::rules_of;
-use crate::jetstream::{ConsumerInfo, DatedReport, PeerInfo, ReplicaState, StreamInfo};
+use crate::jetstream::{ConsumerInfo, PeerInfo, ReplicaState, StreamInfo};
 use crate::survey::Replica;
 
 /// The collected state of an account.
@@ -54,6 +54,7 @@ pub struct StreamFacts {
 
 /// A check that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(serde::Deserialize))]
 pub struct Unchecked {
     /// A description of the check, and why it was not made.
     pub what: String,
@@ -90,18 +91,6 @@ impl Facts {
             what: what.into(),
             no_response: true,
         });
-    }
-
-    /// Names the streams for which messages of a source wait. One look does not show whether they are stuck.
-    pub(super) fn skip_lagging_sources(&mut self) {
-        let infos = self.streams.iter().filter_map(|one| one.info.as_ref());
-        let lagging = infos.filter(|info| info.has_lagging_source());
-        let lagging = names(lagging.map(StreamInfo::name), "");
-        if !lagging.is_empty() {
-            self.skip_check(format!(
-                "whether these streams catch up with their sources, which `lifeboat triage` watches: {lagging}"
-            ));
-        }
     }
 }
 
@@ -191,26 +180,21 @@ impl StreamFacts {
             || (!self.followers().is_empty() && self.consumers_ahead().next().is_some())
     }
 
-    /// Records and compares the state of the replicas, as reported by their servers. A follower whose server
-    /// responds without this stream has an empty replica.
-    pub(super) fn record_replicas(&mut self, reports: &[DatedReport]) {
+    /// Records and compares what the responding servers have of this stream. A follower whose server responds without it has
+    /// an empty replica.
+    pub(super) fn record_replicas<'a>(
+        &mut self,
+        responses: impl IntoIterator<Item = (&'a String, Option<Replica>)>,
+    ) {
         let followers: Vec<_> = self
             .followers()
             .iter()
             .map(|peer| peer.name.clone())
             .collect();
         let mut replicas = BTreeMap::new();
-        for DatedReport {
-            server,
-            first_times_ns,
-        } in reports
-        {
-            let reported = server.replicas.get(&self.name).copied();
-            if reported.is_some() || followers.contains(&server.name) {
-                let mut replica = Replica::default();
-                replica.state = reported.unwrap_or_default();
-                replica.first_time_ns = first_times_ns.get(&self.name).copied();
-                replicas.insert(server.name.clone(), replica);
+        for (node, replica) in responses {
+            if replica.is_some() || followers.contains(node) {
+                replicas.insert(node.clone(), replica.unwrap_or_default());
             }
         }
         self.replica_states = replicas

@@ -32,6 +32,9 @@ mod replica_histories;
 mod rules;
 mod search;
 
+mod settling;
+mod stalls;
+mod surveyed;
 mod system;
 mod system_backups;
 #[cfg(test)]
@@ -44,8 +47,10 @@ pub use absence::{Absence, AbsenceKind};
 pub use absences::find_absences;
 pub(crate) use absences::{Lack, describe_lacks};
 pub(crate) use account_names::account_names;
+#[cfg(test)]
+pub(crate) use all_accounts::audit_observation;
+pub(crate) use all_accounts::compare_with_backups;
 pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
-pub(crate) use all_accounts::{compare_with_backups, facts_of};
 pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 pub use check::check;
 pub use check_cluster::Resilience;
@@ -60,9 +65,10 @@ pub use finding::{Finding, Kind, Severity};
 pub(crate) use obstacles::{Obstacle, describe_hidden_obstacles, find_obstacles};
 pub(crate) use omission::REGROWN;
 pub use replica_counts::Agreement;
-pub(crate) use replica_histories::{Difference, LASTING, compare_replicas};
+pub(crate) use replica_histories::{Difference, compare_replicas};
 pub use rules::Rules;
 pub use search::{find_backups, find_backups_of, newest_backup};
+pub(crate) use surveyed::facts_of;
 
 pub use system::{SystemFinding, SystemKind, check_system};
 pub(crate) use system_backups::SavedSystem;

@@ -15,6 +15,7 @@ const FULL: u128 = 98;
 const REPORTS_WRITE_ERRORS_SINCE: Version = Version::new(2, 14, 0);
 
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Obstacle {
     ServerLimit {
         node: String,

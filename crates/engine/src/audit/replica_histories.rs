@@ -1,14 +1,9 @@
 //! Compares the replicas of a stream in two surveys. What a leader says about its followers is often wrong, so only their own
 //! counts are used.
 
-use std::time::Duration;
-
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
 use crate::continuity::rules_of;
 use crate::survey::{Replica, SeenStream};
-
-/// A difference has to last this long before anything rests on it.
-pub(crate) const LASTING: Duration = Duration::from_secs(4);
 
 /// How a follower differs from its leader. The worst difference comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,16 +3,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use lifeboat_wait::pause_for;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 
-use super::collect::{POLL_INTERVAL, SETTLE_TIMEOUT};
 use super::facts::{Facts, StreamFacts};
 use super::finding::Severity;
-use crate::jetstream::{Connection, MetaGroup, PeerInfo};
-use crate::survey::Quorum;
+use super::settling::PACE;
+use crate::jetstream::{Connection, MetaGroup, PeerInfo, RequestError};
+use crate::survey::{Quorum, Watched, watch};
 
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);
@@ -135,22 +136,42 @@ pub async fn check_system(
         );
         return Vec::new();
     }
-    let began = Instant::now();
-    // A leader that was just elected has not yet heard from its followers.
-    let is_unsettled = |group: &MetaGroup| {
-        (group.followers.iter()).any(|one| !one.offline && one.last_seen().is_none())
+    let mut meta = MetaWatch {
+        system,
+        servers,
+        group: None,
     };
-    loop {
-        match system.meta_group(&servers).await {
-            Ok(Some(group)) if is_unsettled(&group) && began.elapsed() < SETTLE_TIMEOUT => {
-                pause_for(POLL_INTERVAL).await
-            }
-            Ok(group) => return group.iter().flat_map(find_gone).collect(),
-            Err(error) => {
-                facts.check_unanswered(format!("the members of the meta group: {error}"));
-                return Vec::new();
-            }
+    let watched = async {
+        meta.look_again().await?;
+        watch(&mut meta, PACE).await
+    };
+    if let Err(error) = watched.await {
+        facts.check_unanswered(format!("the members of the meta group: {error}"));
+        return Vec::new();
+    }
+    meta.group.iter().flat_map(find_gone).collect()
+}
+
+/// The meta group to which one of the servers belongs.
+struct MetaWatch<'a> {
+    system: &'a Connection,
+    servers: BTreeSet<String>,
+    group: Option<MetaGroup>,
+}
+
+impl Watched for MetaWatch<'_> {
+    fn look_again(&mut self) -> BoxFuture<'_, Result<(), RequestError>> {
+        async move {
+            self.group = self.system.meta_group(&self.servers).await?;
+            Ok(())
         }
+        .boxed()
+    }
+
+    /// A leader that was just elected has not yet heard from its followers.
+    fn is_settled(&self) -> bool {
+        let mut followers = self.group.iter().flat_map(|group| &group.followers);
+        followers.all(|follower| follower.offline || follower.last_seen().is_some())
     }
 }
 

@@ -15,7 +15,8 @@ use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::rules::Rules;
 use super::{MirrorProgress, Upstream};
-use crate::jetstream::{DatedReport, ReplicaState, ServerReport, UpstreamInfo};
+use crate::jetstream::{ReplicaState, UpstreamInfo};
+use crate::survey::Replica;
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 
@@ -244,25 +245,15 @@ fn with_n3_messages(mut stream: StreamFacts, messages: Option<u64>) -> StreamFac
         last_seq: 12,
         num_deleted: 10 - messages,
     };
-    let report = |name: &str, messages: Option<u64>| ServerReport {
-        name: name.to_owned(),
-        replicas: messages
-            .map(|messages| (String::from("S"), state(messages)))
-            .into_iter()
-            .collect(),
-        ..ServerReport::default()
+    let replica = |messages| {
+        let mut replica = Replica::default();
+        replica.state = state(messages);
+        replica
     };
-    let reports = [
-        report("n1", Some(10)),
-        report("n2", Some(10)),
-        report("n3", messages),
-    ]
-    .map(|server| DatedReport {
-        server,
-        ..DatedReport::default()
-    });
-    stream.record_replicas(&reports);
-    stream.record_replicas(&reports);
+    let nodes = ["n1", "n2", "n3"].map(String::from);
+    let replicas = [Some(10), Some(10), messages].map(|messages| messages.map(replica));
+    stream.record_replicas(nodes.iter().zip(replicas));
+    stream.record_replicas(nodes.iter().zip(replicas));
     stream
 }
 

@@ -15,6 +15,7 @@ use lifeboat_archive::model::{
 
 /// The configuration and state of a consumer, as reported by its leader.
 #[derive(Debug, Clone, Default, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 #[serde(default)]
 pub struct ConsumerInfo {
     /// The name of the consumer.

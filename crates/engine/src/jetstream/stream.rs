@@ -17,6 +17,7 @@ const UNEXPECTED_BODY: u32 = 10003;
 
 /// The configuration and state of a stream, as reported by its leader.
 #[derive(Debug, Clone, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct StreamInfo {
     /// The configuration, as sent by the server.
     pub config: Value,
@@ -38,6 +39,7 @@ pub struct StreamInfo {
 
 /// A stream that another one copies, as reported by the leader of the copy.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct UpstreamInfo {
     /// The name of the stream.
     pub name: String,
@@ -57,6 +59,7 @@ pub struct UpstreamInfo {
 
 /// The JetStream API of another domain or account.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct ExternalApi {
     /// The prefix of the API, such as `$JS.hub.API`.
     pub api: String,
@@ -72,6 +75,7 @@ impl UpstreamInfo {
 
 /// The state of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct StreamState {
     /// The number of messages.
     pub messages: u64,
@@ -111,6 +115,7 @@ impl StreamState {
 
 /// The Raft group of a stream or consumer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct ClusterInfo {
     /// The name of the cluster. With gateways, there are several.
     #[serde(default)]
@@ -132,6 +137,7 @@ impl ClusterInfo {
 
 /// A follower, as reported by the leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 pub struct PeerInfo {
     /// The server name.
     pub name: String,

@@ -41,6 +41,7 @@ pub(crate) struct DatedReport {
 
 /// The state of one replica of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(serde::Serialize))]
 #[serde(default)]
 pub struct ReplicaState {
     /// The number of messages.

@@ -24,6 +24,7 @@ pub(crate) struct Link<'a> {
 
 /// The last sequence of its upstream that a copy has taken, or 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Position {
     At(u64),
     /// Later messages of the copy were removed, and can have been from this upstream.
@@ -106,6 +107,7 @@ pub(crate) struct Repeats {
 
 /// How a copy differs from its upstream, at a sequence of the upstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Fork {
     Differs(u64),
     Lacks(u64),

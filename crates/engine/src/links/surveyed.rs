@@ -4,16 +4,24 @@ use super::flow::{Contact, find_stall, is_waiting};
 use super::judge::{Flow, Link, Position, Upstream};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{ConsumerInfo, StreamInfo, StreamState};
-use crate::survey::{Imports, SeenStream, Survey};
+use crate::survey::{Imports, Observation, SeenStream, Survey};
 
 #[derive(Clone, Copy)]
 pub(crate) struct SurveyedLinks<'a> {
-    pub(crate) first: &'a Survey,
-    pub(crate) last: &'a Survey,
-    pub(crate) imports: &'a Imports,
+    first: &'a Survey,
+    last: &'a Survey,
+    imports: &'a Imports,
 }
 
 impl<'a> SurveyedLinks<'a> {
+    pub(crate) fn of(observation: &'a Observation) -> Self {
+        Self {
+            first: &observation.first,
+            last: &observation.last,
+            imports: &observation.imports,
+        }
+    }
+
     /// Returns the names of the streams that a stream mirrors or sources.
     pub(crate) fn names(
         self,

@@ -19,6 +19,7 @@ const SLOW: &str = "; with an operator, a server takes two seconds for each JWT 
 
 /// The results of the servers' health checks. Without a meta leader, they name no accounts or streams.
 #[derive(Debug, Clone, Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Health {
     /// The accounts that have streams, and neither a JWT nor a configuration.
     pub(crate) unknown_accounts: BTreeSet<String>,

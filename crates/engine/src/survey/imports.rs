@@ -15,17 +15,24 @@ use lifeboat_archive::offline::{ImportedStream, is_mirror};
 
 const PARALLEL_ACCOUNTS: usize = 8;
 
-/// The external upstreams of the accounts that have any, by id. Those outside of the system are left out.
+/// The external upstreams of the accounts that have any. Those outside of the system are left out.
 #[derive(Debug, Default)]
-pub(crate) struct Imports(pub(crate) BTreeMap<String, Result<AccountImports>>);
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Imports {
+    accounts: BTreeMap<String, AccountImports>,
+    /// The accounts whose imports could not be read, by id.
+    #[cfg_attr(test, serde(skip))]
+    pub(crate) failures: BTreeMap<String, RequestError>,
+}
 
 /// What one account imports.
 #[derive(Debug)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct AccountImports {
     account: String,
     pub(crate) streams: Vec<ImportedStream>,
     /// The subjects on which it receives the messages of other accounts.
-    deliveries: Vec<SubjectPattern>,
+    deliveries: Vec<String>,
 }
 
 impl AccountImports {
@@ -39,7 +46,8 @@ impl AccountImports {
             let prefix = link["external"]["deliver"].as_str().filter(|own| !own.is_empty());
             let subject = format!("{}.{kind}.>", prefix.unwrap_or("$JS").trim_end_matches('.'));
             let needed = subject.parse::<SubjectPattern>().ok()?;
-            (!self.deliveries.iter().any(|one| one.overlaps(&needed))).then(|| {
+            let mut deliveries = self.deliveries.iter().flat_map(|subject| subject.parse::<SubjectPattern>());
+            (!deliveries.any(|delivery| delivery.overlaps(&needed))).then(|| {
                 format!(
                     "receives no new messages of {}, because its account does not import the stream {subject}; add the import",
                     name.label()
@@ -71,32 +79,35 @@ impl Imports {
                 requests.push(finding.map(|found| (id.clone(), found)).boxed());
             }
         }
-        Self(
-            stream::iter(requests)
-                .buffer_unordered(PARALLEL_ACCOUNTS)
-                .collect()
-                .await,
-        )
+        let mut responses = stream::iter(requests).buffer_unordered(PARALLEL_ACCOUNTS);
+        let mut imports = Self::default();
+        while let Some((id, found)) = responses.next().await {
+            match found {
+                Ok(found) => drop(imports.accounts.insert(id, found)),
+                Err(error) => drop(imports.failures.insert(id, error)),
+            }
+        }
+        imports
     }
 
     /// Returns the upstream of a stream of this account, if it is in the system.
     pub(crate) fn resolve(&self, account: &str, upstream: UpstreamName<'_>) -> Option<StreamKey> {
         let exporter = match upstream.api {
             None => account,
-            Some(_) => self.0.get(account)?.as_ref().ok()?.exporter_of(upstream)?,
+            Some(_) => self.accounts.get(account)?.exporter_of(upstream)?,
         };
         Some(StreamKey::new(exporter, upstream.name))
     }
 
     /// Returns the external upstreams of an account, as far as they are known.
     pub(crate) fn streams_of(&self, account: &str) -> Vec<ImportedStream> {
-        let own = self.0.get(account).and_then(|own| own.as_ref().ok());
+        let own = self.accounts.get(account);
         own.map(|own| own.streams.clone()).unwrap_or_default()
     }
 
     /// See [`AccountImports::find_lacking`].
     pub(crate) fn find_lacking(&self, survey: &Survey, key: &StreamKey) -> Option<String> {
-        let imports = self.0.get(&key.account)?.as_ref().ok()?;
+        let imports = self.accounts.get(&key.account)?;
         imports.find_lacking(survey.streams.get(key)?.config()?)
     }
 }
@@ -142,7 +153,7 @@ pub(crate) async fn find_imports(
     });
     let imports = detail["imports"].as_array().into_iter().flatten();
     let deliveries = imports.filter(|one| one["type"] == "stream" && one["invalid"] != true);
-    let deliveries = deliveries.filter_map(|one| one["subject"].as_str()?.parse().ok());
+    let deliveries = deliveries.filter_map(|one| one["subject"].as_str().map(str::to_owned));
     Ok(AccountImports {
         account: account.to_owned(),
         streams: found.collect(),

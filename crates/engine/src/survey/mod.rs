@@ -6,16 +6,19 @@
 mod connection;
 mod health;
 mod imports;
+mod observation;
 mod placement;
 mod resolver;
 mod roll_call;
 mod room;
 mod server;
 mod streams;
+mod watch;
 
 pub use connection::SystemConnection;
 pub(crate) use health::Health;
 pub(crate) use imports::{Imports, find_imports};
+pub(crate) use observation::{Observation, Observer};
 pub(crate) use placement::Placement;
 pub(crate) use resolver::{Resolver, UNLISTED_JWTS};
 pub use roll_call::Quorum;
@@ -23,3 +26,4 @@ pub(crate) use roll_call::{RollCall, is_same_node};
 pub(crate) use room::Room;
 pub(crate) use server::Server;
 pub(crate) use streams::{Replica, SeenStream, Survey, unique_names};
+pub(crate) use watch::{LASTING, Pace, Watched, watch};

@@ -55,6 +55,7 @@ impl Quorum {
 
 /// A member of the meta group.
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Member {
     /// The name, or the id if no server has seen it since its own start.
     pub(crate) name: String,
@@ -78,6 +79,7 @@ pub(crate) fn is_same_node(one: &str, other: &str) -> bool {
 
 /// The servers of a system at one moment.
 #[derive(Debug, Clone, Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct RollCall {
     pub(crate) domain: String,
     /// The servers that respond and run JetStream, by name.

@@ -5,6 +5,7 @@ use serde_json::Value;
 use lifeboat_archive::model::config::Storage;
 
 #[derive(Debug, Clone, Copy)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Room {
     pub(crate) store: Storage,
     pub(crate) used: u64,

@@ -13,30 +13,47 @@ use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::parse_time_ns;
 
 /// A server that has responded.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Clone, Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Server {
     pub(crate) name: String,
     pub(crate) id: String,
     pub(crate) cluster: String,
     pub(super) domain: String,
-    #[serde(rename = "ver")]
     version: String,
     pub(crate) tags: Vec<String>,
     /// The names of its accounts, by id.
-    #[serde(skip)]
     pub(super) accounts: BTreeMap<String, String>,
-    #[serde(skip)]
     pub(super) account_rooms: BTreeMap<String, [Room; 2]>,
-    #[serde(skip)]
     report: Value,
+}
+
+/// How a server introduces itself in a response.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Sender {
+    name: String,
+    id: String,
+    cluster: String,
+    domain: String,
+    ver: String,
+    tags: Vec<String>,
 }
 
 impl Server {
     pub(super) fn parse(payload: &[u8]) -> Option<Self> {
         let mut response: Value = serde_json::from_slice(payload).ok()?;
-        let mut server = Self::deserialize(response.get("server")?).ok()?;
-        server.report = response.get_mut("data")?.take();
+        let sender = Sender::deserialize(response.get("server")?).ok()?;
+        let mut server = Self {
+            name: sender.name,
+            id: sender.id,
+            cluster: sender.cluster,
+            domain: sender.domain,
+            version: sender.ver,
+            tags: sender.tags,
+            report: response.get_mut("data")?.take(),
+            ..Self::default()
+        };
         let accounts = server
             .report
             .as_object_mut()?

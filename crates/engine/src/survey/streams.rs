@@ -31,6 +31,7 @@ const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 
 /// What one server has of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Replica {
     pub(crate) state: ReplicaState,
     pub(crate) first_time_ns: Option<i64>,
@@ -41,6 +42,7 @@ pub(crate) struct Replica {
 
 /// A stream that at least one server has.
 #[derive(Debug, Clone)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct SeenStream {
     /// The report of the leader, or else of the replica that is furthest.
     pub(crate) info: StreamInfo,
@@ -168,6 +170,7 @@ impl SeenStream {
 
 /// The accounts and streams of a system at one moment.
 #[derive(Debug, Clone, Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Survey {
     pub(crate) roll_call: RollCall,
     /// The start of the survey, by the clocks of the servers.

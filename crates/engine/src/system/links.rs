@@ -91,7 +91,7 @@ pub(super) async fn check_copies(
     advance_consumers(accounts);
     let connection = &system.connection;
     let imports = Imports::read(connection, survey, connection.request_timeout()).await;
-    if let Some(Err(error)) = imports.0.values().find(|one| one.is_err()) {
+    if let Some(error) = imports.failures.values().next() {
         return Err(BackupError::request("reading the imports of the accounts")(
             error.clone(),
         ));

@@ -218,7 +218,7 @@ impl Roster {
                 .any(|one| one.id == key.account && one.options.names.matches(&key.name))
         };
         for account @ RosterAccount { id, name, .. } in &self.accounts {
-            if let Some(Err(error)) = imports.0.get(id) {
+            if let Some(error) = imports.failures.get(id) {
                 self.record.missing.push(format!(
                     "the copies of account {name} can be ahead of their upstreams: {error}"
                 ));

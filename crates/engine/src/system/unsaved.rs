@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use super::roster::{HEALTH_WITHIN, Roster, RosterAccount, take_survey};
-use crate::audit::{Difference, LASTING, compare_replicas};
+use crate::audit::{Difference, compare_replicas};
 use crate::copies::StreamKey;
-use crate::survey::{Health, SeenStream, SystemConnection};
+use crate::survey::{Health, LASTING, SeenStream, SystemConnection};
 use lifeboat_archive::offline::AccountRecord;
 
 type Saved<'a> = (&'a RosterAccount, &'a AccountRecord);

@@ -27,7 +27,7 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     let streams = findings.iter().map(|(key, finding)| {
         (
             key.clone(),
-            assess_stream(finding, situation.last.streams.get(key)),
+            assess_stream(finding, situation.observed.last.streams.get(key)),
         )
     });
     Outage {
@@ -38,7 +38,7 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
         has_silent_region: !situation
             .regions
             .is_subset(&situation.call().origin().clusters),
-        stragglers: situation.health.stragglers.clone(),
+        stragglers: situation.observed.health.stragglers.clone(),
         has_unusable_account: situation.has_unusable_account(),
         detached_servers: situation.detached_servers().into_iter().collect(),
         full_accounts: account_limits
@@ -93,8 +93,8 @@ fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
 
 /// Servers that have started empty have no streams, or have begun them again.
 fn may_overwrite(situation: &Situation) -> bool {
-    let mut streams = situation.last.streams.iter();
-    situation.last.streams.is_empty()
+    let mut streams = situation.observed.last.streams.iter();
+    situation.observed.last.streams.is_empty()
         || streams.any(|(key, seen)| {
             let has_absent_peer = seen.peers.len() > seen.replicas.len();
             let has_begun_again = situation.has_begun_after_restart(seen)
@@ -106,6 +106,7 @@ fn may_overwrite(situation: &Situation) -> bool {
 /// A stream that was never used looks emptied. Older messages of another stream on the same servers show that it was not.
 fn have_peers_kept_messages(situation: &Situation, stream: &SeenStream) -> bool {
     let mut neighbours = situation
+        .observed
         .last
         .streams
         .values()

@@ -11,7 +11,7 @@ use super::situation::Situation;
 use super::variables::{has_user, unset_prefix};
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, absolute, option_words, quote};
+use crate::jetstream::{absolute, option_words, quote};
 use lifeboat_archive::files::is_repository;
 use lifeboat_archive::offline::LoginSource;
 
@@ -67,7 +67,6 @@ pub(super) fn show_backup(backup: &Path) -> String {
 
 #[derive(Clone, Copy)]
 pub(super) struct Commands<'a> {
-    pub(super) system: &'a Connection,
     pub(super) situation: &'a Situation,
     pub(super) options: &'a TriageOptions,
 }
@@ -100,14 +99,10 @@ impl<'a> Commands<'a> {
 
     /// The system account has no prefix for a domain, so the options name servers of that domain.
     pub(super) fn system_request(self, subject: &str, body: &Value) -> String {
-        let login = self.system.option_words();
-        let password = if has_user(&login) {
-            SYSTEM_PASSWORD
-        } else {
-            ""
-        };
-        let request = line(&["nats", "request", subject, &body.to_string()], &login);
-        [&unset_prefix(&login), password, &request].concat()
+        let login = &self.situation.system_login;
+        let password = if has_user(login) { SYSTEM_PASSWORD } else { "" };
+        let request = line(&["nats", "request", subject, &body.to_string()], login);
+        [&unset_prefix(login), password, &request].concat()
     }
 
     /// Returns the subject of an account's API call. `nats request` ignores `--js-domain`, and the domain of its context.
@@ -121,7 +116,7 @@ impl<'a> Commands<'a> {
     /// These commands do not check whose login they get, so only one that the server has confirmed is named.
     pub(super) fn in_account(self, id: &str, start: &[&str]) -> String {
         let login = self.situation.logins.get(id);
-        let login = login.map_or_else(|| self.unknown_login(), Connection::option_words);
+        let login = login.cloned().unwrap_or_else(|| self.unknown_login());
         unset_prefix(&login) + &line(start, &login)
     }
 

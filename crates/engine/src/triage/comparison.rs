@@ -33,7 +33,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
 use super::options::TriageOptions;
-use super::situation::Situation;
+use super::situation::{AccountLogins, Situation};
 use crate::audit::{
     Absence, AbsenceKind, Facts, REGROWN, SystemBackups, Unchecked, compare_with_backups, facts_of,
     find_absences,
@@ -55,25 +55,26 @@ impl Situation {
     pub(super) async fn compare_with_backups(
         &mut self,
         system: &Connection,
+        logins: &AccountLogins,
         options: &TriageOptions,
         deadline: Instant,
     ) {
         let Some(backups) = &options.backups else {
-            let forks = self.compare_copies(None, deadline).await;
+            let forks = self.compare_copies(logins, None, deadline).await;
             return self.add_forks(forks);
         };
         let (mut unread, mut late) = (Vec::new(), Vec::new());
         let (mut by_logins, forks, misfits) = tokio::join!(
-            self.compare_through_logins(backups, deadline),
-            self.compare_copies(Some(backups), deadline),
-            self.compare_saved_copies((backups, options), deadline)
+            self.compare_through_logins(logins, backups, deadline),
+            self.compare_copies(logins, Some(backups), deadline),
+            self.compare_saved_copies(logins, (backups, options), deadline)
         );
         self.misfits = misfits;
         self.add_forks(forks);
         for (id, name) in &self.names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
             let mut absences = compare_with_backups(
-                (system, &self.last),
+                (system, &self.observed.last),
                 (id, name, &all),
                 backups,
                 by_logins.contains_key(id),
@@ -91,7 +92,7 @@ impl Situation {
                 late.extend(read.is_late.then_some(name));
                 for mut one in read.unchecked {
                     one.what = format!("account {name}: {}", one.what);
-                    self.facts.unchecked.push(one);
+                    self.open_checks.0.push(one);
                 }
             } else if !facts.streams.is_empty() && backups.accounts.contains_key(id) {
                 unread.push(name);
@@ -100,7 +101,7 @@ impl Situation {
                 if one.is_dismissed(Some(name), &options.dismissed)
                     && !is_lost_again(&one, id, backups)
                 {
-                    self.facts.skip_check(format!(
+                    self.open_checks.skip_check(format!(
                         "{name}/{} is dismissed: {}",
                         one.stream,
                         one.summary()
@@ -112,16 +113,16 @@ impl Situation {
                         .push(one);
                 }
             }
-            self.facts.unchecked.extend(facts.unchecked);
+            self.open_checks.0.extend(facts.unchecked);
         }
         if !unread.is_empty() {
-            self.facts.skip_check(format!(
+            self.open_checks.skip_check(format!(
                 "whether streams of {} {REGROWN}; that needs a login, and a meta leader",
                 list(unread)
             ));
         }
         if !late.is_empty() {
-            self.facts.check_unanswered(format!(
+            self.open_checks.check_unanswered(format!(
                 "whether streams of {} {REGROWN}, because their messages were not read in time; raise --time-limit",
                 list(late)
             ));
@@ -130,7 +131,7 @@ impl Situation {
 
     fn facts_of_account(&self, id: &str) -> Facts {
         Facts {
-            streams: self.last.streams_of(id).map(facts_of).collect(),
+            streams: self.observed.last.streams_of(id).map(facts_of).collect(),
             ..Facts::default()
         }
     }
@@ -138,10 +139,11 @@ impl Situation {
     /// Only messages show a rollback that a stream has outgrown.
     async fn compare_through_logins(
         &self,
+        logins: &AccountLogins,
         backups: &SystemBackups,
         deadline: Instant,
     ) -> BTreeMap<String, Read> {
-        let logins = self.logins.iter().filter(|_| self.call().is_led());
+        let logins = logins.iter().filter(|_| self.call().is_led());
         let reads = for_each_account(logins.map(|(id, login)| async move {
             let (found, mut facts) = (&backups.accounts.get(id)?.found, self.facts_of_account(id));
             let mut saved = found.backups.clone();

@@ -36,18 +36,19 @@ use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX, count};
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
     let mut keys = BTreeSet::from_iter(
         situation
+            .observed
             .last
             .streams
             .keys()
             .chain(situation.absences.keys())
             .cloned(),
     );
-    keys.extend(situation.health.streams.keys().cloned());
+    keys.extend(situation.observed.health.streams.keys().cloned());
     for (id, names) in &situation.listed {
         keys.extend(names.iter().map(|name| StreamKey::new(id, name)));
     }
     // A replacement can have been killed after it deleted its stream.
-    keys.extend(situation.last.streams.keys().filter_map(|key| {
+    keys.extend(situation.observed.last.streams.keys().filter_map(|key| {
         let replaced = key.name.strip_prefix(PLACEHOLDER_PREFIX)?;
         Some(StreamKey::new(&key.account, replaced))
     }));
@@ -112,10 +113,13 @@ impl Stream<'_> {
                 "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
             );
         }
-        let Some(seen) = situation.last.streams.get(key) else {
+        let Some(seen) = situation.observed.last.streams.get(key) else {
             return self.judge_unseen();
         };
-        let detached = situation.health.detached(key, &situation.last);
+        let detached = situation
+            .observed
+            .health
+            .detached(key, &situation.observed.last);
         if !detached.is_empty() {
             return Finding::blocked(
                 Condition::Restart,
@@ -149,7 +153,7 @@ impl Stream<'_> {
     }
 
     fn is_being_replaced(self) -> bool {
-        let streams = &self.situation.last.streams;
+        let streams = &self.situation.observed.last.streams;
         match streams.get(self.key) {
             Some(seen) => withdrawn_subjects(&seen.info.config).is_some(),
             None => streams.contains_key(&StreamKey::new(
@@ -164,7 +168,7 @@ impl Stream<'_> {
         let obstacle = obstacles.find(|obstacle| obstacle.affects(self.key, seen))?;
         Some(Finding::blocked(
             Condition::Room,
-            obstacle.describe(&self.situation.last),
+            obstacle.describe(&self.situation.observed.last),
         ))
     }
 
@@ -188,7 +192,7 @@ impl Stream<'_> {
             .keys()
             .filter(|node| worst == Difference::Diverged || differences.contains(&(worst, node)));
         // A leader that is cut off, or was not there before, can merely be late.
-        let was_seen = self.situation.first.streams.contains_key(self.key);
+        let was_seen = self.situation.observed.first.streams.contains_key(self.key);
         if !was_seen || !self.undecided.is_empty() || seen.store() == Storage::Memory {
             return Some(Finding::new(Unknown, detail).needing(Need::Time, [node]));
         }

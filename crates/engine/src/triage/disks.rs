@@ -59,7 +59,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn save_replicas(&mut self, keys: &[StreamKey]) {
-        let (streams, findings) = (&self.situation.last.streams, self.findings);
+        let (streams, findings) = (&self.situation.observed.last.streams, self.findings);
         let groups = self.group(keys, |key| match findings[key].salvaged_disks() {
             Some(disks) => disks.iter().collect(),
             None => streams[key].holders().collect(),
@@ -126,7 +126,7 @@ impl<'a> Draft<'a> {
     {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
-            let seen = self.situation.last.streams.get(key);
+            let seen = self.situation.observed.last.streams.get(key);
             let group = Group {
                 is_copy: seen.is_some_and(|seen| seen.info.upstreams().next().is_some()),
                 account: &key.account,
@@ -173,7 +173,7 @@ impl<'a> Draft<'a> {
             .accounts
             .get(&key.account)?;
         let path = &saved.found.backups.newest.get(&key.name)?.path;
-        let is_stopped = !self.situation.last.streams.contains_key(key);
+        let is_stopped = !self.situation.observed.last.streams.contains_key(key);
         (is_stopped && is_directory(path)).then(|| absolute(path))
     }
 }

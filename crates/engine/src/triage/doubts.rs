@@ -25,11 +25,11 @@ impl Stream<'_> {
             let finding = Finding::new(Unknown, format!("its consumer {name} has no leader"));
             return Some(finding.needing(Need::Time, seen.replicas.keys()));
         }
-        let errors = self.situation.health.streams.get(self.key)?;
+        let errors = self.situation.observed.health.streams.get(self.key)?;
         let (node, error) = errors.first_key_value()?;
         let detail = format!("{node} reports: {error}");
         Some(
-            match self.situation.is_lasting && Health::needs_restart(error) {
+            match self.situation.observed.is_lasting && Health::needs_restart(error) {
                 true => Finding::blocked(Condition::Restart, detail).needing(Need::Restart, [node]),
                 false => Finding::new(Unknown, detail).needing(Need::Time, errors.keys()),
             },
@@ -94,7 +94,7 @@ impl Stream<'_> {
         if let Some(doubt) = self.find_broken_link() {
             return Some(doubt);
         }
-        let mut earlier = facts_of(situation.first.streams.get(key).unwrap_or(seen));
+        let mut earlier = facts_of(situation.observed.first.streams.get(key).unwrap_or(seen));
         earlier.info = Some(seen.info.clone());
         if let Some((consumer, position)) = earlier.consumers_ahead().next() {
             let harm = Lead::of(position, seen.info.state.last_seq)?.describe();

@@ -69,7 +69,7 @@ impl<'a> Draft<'a> {
             steps: Vec::new(),
             restores_of_salvages: Vec::new(),
             next: NextTriage::default(),
-            suffix: (commands.situation.last.time_ns / 1_000_000_000).to_string(),
+            suffix: (commands.situation.observed.last.time_ns / 1_000_000_000).to_string(),
         }
     }
 

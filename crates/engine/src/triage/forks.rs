@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
-use super::situation::Situation;
+use super::situation::{AccountLogins, Situation};
 use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
@@ -47,15 +47,17 @@ impl Situation {
     /// Compares each copy with each of its upstreams.
     pub(super) async fn compare_copies(
         &self,
+        logins: &AccountLogins,
         backups: Option<&SystemBackups>,
         deadline: Instant,
     ) -> Vec<Compared> {
-        let copies = self.last.streams.keys();
+        let copies = self.observed.last.streams.keys();
         let links = copies.flat_map(|key| self.links().upstreams(key).map(move |link| (key, link)));
-        let links = links.filter(|(_, (_, upstream))| self.last.streams.contains_key(upstream));
+        let links =
+            links.filter(|(_, (_, upstream))| self.observed.last.streams.contains_key(upstream));
         let links = links.filter(|(copy, _)| !self.is_set_back(copy));
         let links = for_each_account(links.map(|(copy, (name, upstream))| async move {
-            let link = self.compare_anchors(copy, (name, &upstream), backups, deadline);
+            let link = self.compare_anchors(logins, copy, (name, &upstream), backups, deadline);
             let link = timeout_at(deadline, link).await;
             (copy, upstream, link.unwrap_or(Err(Unread::Late)))
         }));
@@ -87,31 +89,31 @@ impl Situation {
                 Err(Unread::Late) => late.extend([self.label(&copy)]),
             }
         }
-        let foreign = self.last.streams.iter().filter(|(key, one)| {
+        let foreign = self.observed.last.streams.iter().filter(|(key, one)| {
             let mut names = one.config().into_iter().flat_map(UpstreamName::all_of);
-            names.any(|name| self.imports.resolve(&key.account, name).is_none())
+            names.any(|name| self.observed.imports.resolve(&key.account, name).is_none())
         });
         let foreign = Vec::from_iter(foreign.map(|(key, _)| self.label(key)));
         if !foreign.is_empty() {
-            self.facts.skip_check(format!(
+            self.open_checks.skip_check(format!(
                 "whether these copies fit their upstreams, which are outside of this system; `lifeboat audit --context` finds mirrors that are ahead: {}",
                 list(&foreign)
             ));
         }
         if !unread.is_empty() {
-            self.facts.skip_check(format!(
+            self.open_checks.skip_check(format!(
                 "whether a restored upstream has overtaken these copies, which needs the logins of both, with `STREAM.MSG.GET`: {}",
                 list(&unread)
             ));
         }
         if !sampled.is_empty() {
-            self.facts.skip_check(format!(
+            self.open_checks.skip_check(format!(
                 "some messages of these copies, because they are too many, or they or their upstreams have removed them: {}",
                 list(&sampled)
             ));
         }
         if !late.is_empty() {
-            self.facts.check_unanswered(format!(
+            self.open_checks.check_unanswered(format!(
                 "whether a restored upstream has overtaken {}, because their messages were not read in time; raise --time-limit",
                 list(&late)
             ));
@@ -122,14 +124,15 @@ impl Situation {
     /// when its servers started.
     async fn compare_anchors(
         &self,
+        logins: &AccountLogins,
         copy: &StreamKey,
         (name, upstream): (UpstreamName<'_>, &StreamKey),
         backups: Option<&SystemBackups>,
         deadline: Instant,
     ) -> Result<ForkSearch<'_>, Unread> {
-        let own = self.readable(copy, deadline).await?;
-        let other = self.readable(upstream, deadline).await?;
-        let nodes = self.last.streams[upstream].replicas.keys();
+        let own = self.readable(logins, copy, deadline).await?;
+        let other = self.readable(logins, upstream, deadline).await?;
+        let nodes = self.observed.last.streams[upstream].replicas.keys();
         let starts_ns = nodes.filter_map(|node| self.starts_ns.get(node).copied());
         let sequences = (backups.into_iter().flat_map(|all| all.recent(upstream)))
             .map(|(backup, _)| backup.last_sequence.saturating_add(1));
@@ -137,12 +140,16 @@ impl Situation {
         Ok(ForkSearch::open([own, other], name, anchors).await?)
     }
 
-    async fn readable(&self, key: &StreamKey, deadline: Instant) -> Result<Readable<'_>, Unread> {
-        let info = self.last.streams.get(key).map(|one| &one.info);
+    async fn readable(
+        &self,
+        logins: &AccountLogins,
+        key: &StreamKey,
+        deadline: Instant,
+    ) -> Result<Readable<'_>, Unread> {
+        let info = self.observed.last.streams.get(key).map(|one| &one.info);
         let info = info
             .filter(|info| self.call().is_led() && info.is_from_leader() && !self.is_set_back(key));
-        let (login, info) = self
-            .logins
+        let (login, info) = logins
             .get(&key.account)
             .zip(info)
             .ok_or(Unread::NotPossible)?;

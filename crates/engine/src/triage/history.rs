@@ -26,7 +26,7 @@ impl Stream<'_> {
             ..
         } = self;
         let lost = situation.nodes_in(NodeState::Lost);
-        if let Some(errors) = situation.health.streams.get(key) {
+        if let Some(errors) = situation.observed.health.streams.get(key) {
             return self.judge_unstarted_stream(errors);
         } else if !undecided.is_empty() {
             return Finding::new(
@@ -37,10 +37,10 @@ impl Stream<'_> {
                 ),
             );
         }
-        let is_certain = [&situation.first, &situation.last]
+        let is_certain = [&situation.observed.first, &situation.observed.last]
             .iter()
             .all(|one| one.roll_call.is_led())
-            && situation.health.is_complete();
+            && situation.observed.health.is_complete();
         if !is_certain && !situation.lacks_meta_quorum() {
             return Finding::new(
                 Unknown,
@@ -78,6 +78,7 @@ impl Stream<'_> {
         if seen.info.mirror.is_some()
             && self
                 .situation
+                .observed
                 .first
                 .streams
                 .get(self.key)
@@ -93,7 +94,7 @@ impl Stream<'_> {
             .links()
             .mirrored(self.key)
             .filter(|key| !self.situation.has_certain_loss(key));
-        let upstream = upstream.and_then(|key| self.situation.last.streams.get(&key));
+        let upstream = upstream.and_then(|key| self.situation.observed.last.streams.get(&key));
         // The backup would put the mirror ahead of an upstream that stays as it is.
         if let Some((backup, upstream)) = self.best_backup().zip(upstream)
             && Link::between(backup.last_sequence, upstream.info.state.last_seq)

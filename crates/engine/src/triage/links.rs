@@ -32,20 +32,25 @@ pub(super) fn resolve_saved(
     account: &str,
     name: UpstreamName<'_>,
 ) -> Option<StreamKey> {
-    situation.imports.resolve(account, name).or_else(|| {
-        let systems = options.backups.as_ref()?.systems.iter().rev();
-        let entries = systems.filter_map(|one| one.record.accounts.get(account));
-        let mut imports = entries.flat_map(|one| &one.imports);
-        let import = imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
-        Some(StreamKey::new(&import.account, name.name))
-    })
+    situation
+        .observed
+        .imports
+        .resolve(account, name)
+        .or_else(|| {
+            let systems = options.backups.as_ref()?.systems.iter().rev();
+            let entries = systems.filter_map(|one| one.record.accounts.get(account));
+            let mut imports = entries.flat_map(|one| &one.imports);
+            let import =
+                imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
+            Some(StreamKey::new(&import.account, name.name))
+        })
 }
 
 impl<'a> Stream<'a> {
     /// Returns what has to follow the advice to delete this copy.
     fn deletion_warning(self) -> String {
         let retention = |key: &StreamKey| {
-            let seen = self.situation.last.streams.get(key);
+            let seen = self.situation.observed.last.streams.get(key);
             seen.map_or(RetentionPolicy::Limits, |seen| {
                 seen.info.settings().retention()
             })
@@ -59,10 +64,11 @@ impl<'a> Stream<'a> {
     /// Judges each link as it is now.
     fn judge_links(self) -> Vec<JudgedLink<'a>> {
         let Self { situation, key, .. } = self;
-        let (links, first) = (situation.links(), situation.first.streams.get(key));
+        let (links, first) = (situation.links(), situation.observed.first.streams.get(key));
         let sources = first.map_or(&[][..], |seen| seen.info.settings().sources());
         let progress = situation.positions.get(key).map_or(&[][..], Vec::as_slice);
         let configs = situation
+            .observed
             .last
             .streams
             .get(key)
@@ -71,7 +77,7 @@ impl<'a> Stream<'a> {
 
         let judged = configs.filter_map(|config| {
             let name = UpstreamName::of(config)?;
-            let upstream = situation.imports.resolve(&key.account, name);
+            let upstream = situation.observed.imports.resolve(&key.account, name);
             let mut link = links.link(key, name);
             if let Some((_, progress)) = sources
                 .iter()
@@ -121,7 +127,10 @@ impl<'a> Stream<'a> {
             .or_else(|| {
                 Some(format!(
                     "it {}",
-                    situation.imports.find_lacking(&situation.last, key)?
+                    situation
+                        .observed
+                        .imports
+                        .find_lacking(&situation.observed.last, key)?
                 ))
             })
             .or_else(|| self.describe_silence())
@@ -131,7 +140,7 @@ impl<'a> Stream<'a> {
 
     /// Returns the words before a remedy that a restart of a source can make unnecessary.
     fn advice_to_wait(self) -> &'static str {
-        match self.situation.last.can_restart_sources(self.key) {
+        match self.situation.observed.last.can_restart_sources(self.key) {
             true => {
                 "a source can still start anew when it connects again, so wait two minutes; if it lasts, "
             }
@@ -207,7 +216,7 @@ impl<'a> Stream<'a> {
             ));
         }
 
-        let remedy = match situation.is_lasting {
+        let remedy = match situation.observed.is_lasting {
             true => format!(
                 "if that lasts two minutes and it is not full, back it up, delete it, and create it again{}",
                 self.deletion_warning()
@@ -216,7 +225,14 @@ impl<'a> Stream<'a> {
         };
         Some(format!(
             "it stays at sequence {} of {} of {}; {remedy}",
-            situation.last.streams.get(key)?.info.state.last_seq,
+            situation
+                .observed
+                .last
+                .streams
+                .get(key)?
+                .info
+                .state
+                .last_seq,
             situation.links().upstream(key, link.name)?.state.last_seq,
             situation.label(link.upstream.as_ref()?)
         ))
@@ -308,7 +324,7 @@ impl<'a> Stream<'a> {
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
     pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
         let Self { situation, key, .. } = self;
-        let mirror = (situation.first.streams.get(key))
+        let mirror = (situation.observed.first.streams.get(key))
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
         let upstream = self.situation.links().mirrored(self.key)?;
         let end = self.end_after_catching_up(&upstream, findings)?;
@@ -319,8 +335,8 @@ impl<'a> Stream<'a> {
             situation.label(&upstream)
         );
         // A reader moves it ahead again after it was set back, but its snapshot stays damaged.
-        let may_be_damaged =
-            findings[&upstream].backup.is_none() && is_set_back_by_server(&situation.last, mirror);
+        let may_be_damaged = findings[&upstream].backup.is_none()
+            && is_set_back_by_server(&situation.observed.last, mirror);
         let mut finding = match self.backup_up_to(end, (&upstream, &findings[&upstream])) {
             _ if may_be_damaged => Finding::new(
                 Unknown,

@@ -26,6 +26,8 @@ mod plan;
 #[cfg(test)]
 mod plan_tests;
 mod positions;
+#[cfg(test)]
+mod recordings;
 mod restores;
 mod result;
 mod run;

@@ -5,21 +5,25 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use lifeboat_wait::pause_for;
+
 use serde_json::json;
+use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use super::finding::list;
 use super::options::TriageOptions;
 use super::result::NodeState;
-use super::situation::{Situation, SourceProgress};
-use crate::audit::{LASTING, Severity, SystemBackups, account_names, find_obstacles};
+use super::situation::{
+    AccountLogins, Situation, SourceProgress, find_differences, lacks_meta_quorum,
+};
+use crate::audit::{Severity, SystemBackups, account_names, find_obstacles};
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, StreamInfo};
-use crate::links::{Copied, find_position};
+use crate::links::{Copied, SurveyedLinks, find_position};
 use crate::survey::{
-    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, UNLISTED_JWTS, is_same_node,
+    Health, Observation, Observer, Pace, Resolver, SeenStream, Survey, SystemConnection,
+    UNLISTED_JWTS, is_same_node,
 };
 use lifeboat_archive::model::{did_you_mean, parse_time_ns};
 
@@ -39,54 +43,54 @@ impl Situation {
             END_WITHIN.max(options.within / 14),
         );
         let rest = || options.within.saturating_sub(began.elapsed() + end_within);
-        let survey = |within| Survey::take(connection, &system.roll_call, true, within);
-        let first = survey((rest() / 3 * 2).max(end_within))
-            .await
-            .map_err(BackupError::request("listing the streams of all accounts"))?;
-        let (cost, first_at) = (began.elapsed(), Instant::now());
         let mut own = Self {
-            last: first.clone(),
-            first,
+            time_ns: OffsetDateTime::now_utc().unix_timestamp_nanos(),
+            system_login: connection.option_words(),
             ..Self::default()
         };
-        own.ask_servers(system, options, rest().min(request_within))
-            .boxed()
-            .await;
-        while rest() > POLL_INTERVAL + cost * 3 / 2 {
-            pause_for(POLL_INTERVAL).await;
-            let is_lasting = first_at.elapsed() >= LASTING;
-            let Ok(next) = survey(rest()).await else {
-                break;
-            };
-            (own.last, own.is_lasting) = (next, is_lasting);
-            if is_lasting || own.is_settled() {
-                break;
-            }
-        }
-        let recheck = async {
-            if !own.health.streams.is_empty()
-                || own.first.roll_call.meta_leader != own.last.roll_call.meta_leader
-            {
-                let later = Health::check(connection, &own.last.roll_call, end_within).await;
-                own.health.confirm(&later);
-                own.health.unknown_accounts.extend(later.unknown_accounts);
-            }
-        };
-        let ((), imports) = tokio::join!(
-            recheck,
-            timeout(end_within, Imports::read(connection, &own.last, end_within))
+
+        // Surveys end in time for the requests after them.
+        let surveys_end = began + rest();
+        let mut observer = Observer::begin(
+            system,
+            (rest() / 3 * 2).max(end_within),
+            surveys_end,
+            is_settled,
+        )
+        .await
+        .map_err(BackupError::request("listing the streams of all accounts"))?;
+        let next_survey = POLL_INTERVAL + began.elapsed() * 3 / 2;
+        let asking = own.ask_servers(
+            system,
+            options,
+            &mut observer.observation,
+            rest().min(request_within),
         );
-        match imports {
-            Ok(imports) if imports.0.values().all(Result::is_ok) => own.imports = imports,
-            Ok(_) | Err(_) => own
-                .facts
-                .check_unanswered("whether mirrors are ahead of their upstreams in other accounts"),
+        let logins = asking.boxed().await;
+
+        let pace = Pace {
+            interval: POLL_INTERVAL,
+            min_looks: 1,
+            patience: Duration::MAX,
+            deadline: Some(surveys_end.checked_sub(next_survey).unwrap_or(began)),
+        };
+        // The earlier surveys are evidence enough.
+        let _failed = observer.watch(pace).await;
+        own.observed = observer.conclude(end_within, end_within).boxed().await;
+        if !own.observed.has_all_imports {
+            (own.open_checks)
+                .check_unanswered("whether mirrors are ahead of their upstreams in other accounts");
         }
-        own.names = account_names(&own.last, &own.health, options.backups.as_ref());
+
+        own.names = account_names(
+            &own.observed.last,
+            &own.observed.health,
+            options.backups.as_ref(),
+        );
         own.dismiss_accounts(options);
         own.note_unread_sources();
         own.find_empty_servers(connection, end_within).boxed().await;
-        own.last.roll_call.name_members(&options.lost);
+        own.observed.last.roll_call.name_members(&options.lost);
         own.judge_nodes(system, &options.lost)?;
         own.note_obstacles();
         let within = options
@@ -94,7 +98,7 @@ impl Situation {
             .saturating_sub(began.elapsed())
             .min(request_within);
         let deadline = tokio::time::Instant::now() + within.max(rest());
-        own.read_streams(connection, options, deadline)
+        own.read_streams(connection, &logins, options, deadline)
             .boxed()
             .await;
         Ok(own)
@@ -103,32 +107,37 @@ impl Situation {
     async fn read_streams(
         &mut self,
         system: &Connection,
+        logins: &AccountLogins,
         options: &TriageOptions,
         deadline: tokio::time::Instant,
     ) {
-        self.count_surpluses(deadline).boxed().await;
-        self.compare_with_backups(system, options, deadline)
+        self.count_surpluses(logins, deadline).boxed().await;
+        self.compare_with_backups(system, logins, options, deadline)
             .boxed()
             .await;
-        self.find_dropped_messages(deadline).boxed().await;
+        self.find_dropped_messages(logins, deadline).boxed().await;
     }
 
+    /// Asks for what the first survey does not show, and adds the health to the observation. Returns the logins that work.
     async fn ask_servers(
         &mut self,
         system: &SystemConnection,
         options: &TriageOptions,
+        observation: &mut Observation,
         within: Duration,
-    ) {
-        let (connection, call, body) = (&system.connection, &self.first.roll_call, json!({}));
+    ) -> AccountLogins {
+        let first = &observation.first;
+        let (connection, call, body) = (&system.connection, &first.roll_call, json!({}));
         let settings = Vec::from_iter(
             call.servers
                 .values()
                 .map(|one| connection.ask_server(&one.id, "VARZ", &body, within)),
         );
-        let accounts = account_names(&self.first, &Health::default(), options.backups.as_ref());
+        let accounts = account_names(first, &Health::default(), options.backups.as_ref());
         let accounts = accounts.into_keys().collect();
         let (mut found, mut resolved) = (Self::default(), Self::default());
-        let listing = found.ask_accounts((system, options), &self.first, &accounts);
+        let mut logins = AccountLogins::new();
+        let listing = found.ask_accounts((system, options), first, &accounts, &mut logins);
         let saved = options
             .backups
             .iter()
@@ -156,17 +165,21 @@ impl Situation {
                 .extend(gateways.filter_map(|gateway| gateway["name"].as_str().map(str::to_owned)));
         }
         if !matches!(jwts, Ok(Ok(()))) {
-            self.facts.check_unanswered(match resolved.jwts {
+            self.open_checks.check_unanswered(match resolved.jwts {
                 Some(_) => "whether the servers have older JWTs than the backups",
                 None => "whether the servers have the JWTs of all accounts",
             });
         }
         (self.jwts, self.expired, self.outdated) =
             (resolved.jwts, resolved.expired, resolved.outdated);
-        (self.logins, self.listed) = (found.logins, found.listed);
-        (self.health, self.positions) = (health, found.positions);
-        self.facts.unchecked.extend(found.facts.unchecked);
-        self.facts.unchecked.extend(resolved.facts.unchecked);
+        (self.listed, self.positions) = (found.listed, found.positions);
+        self.logins = (logins.iter())
+            .map(|(id, login)| (id.clone(), login.option_words()))
+            .collect();
+        observation.health = health;
+        self.open_checks.0.extend(found.open_checks.0);
+        self.open_checks.0.extend(resolved.open_checks.0);
+        logins
     }
 
     /// What it has found stays if it is cancelled.
@@ -182,7 +195,7 @@ impl Situation {
                 self.jwts = Some(resolver.accounts.clone());
                 self.outdated = resolver.find_outdated(saved).await?;
             }
-            Some(_) => self.facts.skip_check(UNLISTED_JWTS),
+            Some(_) => self.open_checks.skip_check(UNLISTED_JWTS),
             None => {}
         }
         Ok(())
@@ -194,9 +207,10 @@ impl Situation {
         (system, options): (&SystemConnection, &TriageOptions),
         first: &Survey,
         accounts: &BTreeSet<String>,
+        logins: &mut AccountLogins,
     ) {
         let sessions = options.logins.connect(system, accounts).await;
-        self.logins.extend(
+        logins.extend(
             sessions
                 .by_account
                 .into_iter()
@@ -205,10 +219,11 @@ impl Situation {
         sessions
             .failures
             .into_iter()
-            .for_each(|(_, reason)| self.facts.skip_check(reason));
-        let logins = self.logins.iter().filter(|_| first.roll_call.is_led());
+            .for_each(|(_, reason)| self.open_checks.skip_check(reason));
+        let logins = &*logins;
+        let led = logins.iter().filter(|_| first.roll_call.is_led());
         let lists =
-            for_each_account(logins.map(|(id, one)| async move {
+            for_each_account(led.map(|(id, one)| async move {
                 Some((id.clone(), one.stream_names().await.ok()?))
             }));
         self.listed.extend(lists.await.into_iter().flatten());
@@ -216,7 +231,7 @@ impl Situation {
             .streams
             .iter()
             .filter(|(_, one)| !one.info.sources.is_empty());
-        let logins = &self.logins;
+
         let reads = for_each_account(copies.map(|(key, one)| async move {
             Some((
                 key.clone(),
@@ -236,24 +251,30 @@ impl Situation {
             if self.account_fault(id).is_some()
                 || self.jwts.as_ref().is_some_and(|ids| !ids.contains(id))
             {
-                self.facts
+                self.open_checks
                     .skip_check(format!("account {name} is dismissed"));
                 self.expired.remove(id);
-                self.health.unknown_accounts.remove(id);
-                self.health.streams.retain(|key, _| key.account != *id);
-                self.last.streams.retain(|key, _| key.account != *id);
+                self.observed.health.unknown_accounts.remove(id);
+                self.observed
+                    .health
+                    .streams
+                    .retain(|key, _| key.account != *id);
+                self.observed
+                    .last
+                    .streams
+                    .retain(|key, _| key.account != *id);
             }
         }
     }
 
     fn note_obstacles(&mut self) {
-        for obstacle in find_obstacles(&self.last, &self.health) {
+        for obstacle in find_obstacles(&self.observed.last, &self.observed.health) {
             if obstacle.severity() == Severity::Critical {
                 self.obstacles.push(obstacle);
             } else {
-                self.facts.skip_check(format!(
+                self.open_checks.skip_check(format!(
                     "whether large messages still fit: {}",
-                    obstacle.describe(&self.last)
+                    obstacle.describe(&self.observed.last)
                 ));
             }
         }
@@ -261,35 +282,20 @@ impl Situation {
 
     fn note_unread_sources(&mut self) {
         let unread =
-            self.last.streams.iter().filter(|(key, one)| {
+            self.observed.last.streams.iter().filter(|(key, one)| {
                 !one.info.sources.is_empty() && !self.positions.contains_key(key)
             });
         let names = list(&Vec::from_iter(unread.map(|(key, _)| self.label(key))));
         if !names.is_empty() {
-            self.facts.skip_check(format!("whether these streams are ahead of their sources, which needs a login and a recent message of each source: {names}"));
+            self.open_checks.skip_check(format!("whether these streams are ahead of their sources, which needs a login and a recent message of each source: {names}"));
         }
     }
 
-    fn is_settled(&self) -> bool {
-        let is_settled = |(key, now): (&StreamKey, &SeenStream)| {
-            let is_led = now.info.leader().is_some()
-                && !now.is_connecting()
-                && now.consumers.values().all(Option::is_some);
-            (is_led || now.quorum(self.call()).survives.is_none())
-                && self.differences(key, now).is_empty()
-                && !self.links().has_stopped(key)
-                && self.links().waiting_consumer(key).is_none()
-        };
-        (self.call().is_led() || self.lacks_meta_quorum())
-            && self.health.streams.is_empty()
-            && self.last.streams.iter().all(is_settled)
-    }
-
     fn judge_nodes(&mut self, system: &SystemConnection, lost: &[String]) -> Result<()> {
-        let call = &self.last.roll_call;
+        let call = &self.observed.last.roll_call;
         for node in call.servers.keys() {
             let state = match call.members.is_empty() || call.is_member(node) {
-                _ if self.last.slow.contains(node) => NodeState::Slow,
+                _ if self.observed.last.slow.contains(node) => NodeState::Slow,
                 true => NodeState::Responding,
                 false => NodeState::NoMember,
             };
@@ -322,7 +328,7 @@ impl Situation {
                 // The same command is repeated after the removal.
                 None => {
                     let hint = did_you_mean(node, &self.nodes_in(NodeState::Silent));
-                    self.facts.skip_check(format!(
+                    self.open_checks.skip_check(format!(
                         "--lost {node}, because the meta group has no such member{hint}"
                     ));
                 }
@@ -330,6 +336,25 @@ impl Situation {
         }
         Ok(())
     }
+}
+
+/// Whether a later survey would change no diagnosis.
+fn is_settled(observed: &Observation) -> bool {
+    let (call, links) = (&observed.last.roll_call, SurveyedLinks::of(observed));
+    let is_settled = |(key, now): (&StreamKey, &SeenStream)| {
+        let is_led = now.info.leader().is_some()
+            && !now.is_connecting()
+            && now.consumers.values().all(Option::is_some);
+        (is_led || now.quorum(call).survives.is_none())
+            && find_differences(observed, key, now).is_empty()
+            && !links.has_stopped(key)
+            && links.waiting_consumer(key).is_none()
+    };
+
+    observed.is_lasting
+        || ((call.is_led() || lacks_meta_quorum(call, 0))
+            && observed.health.streams.is_empty()
+            && observed.last.streams.iter().all(is_settled))
 }
 
 /// Returns the progress of each source of a stream, unless one of them is unknown.

@@ -29,7 +29,13 @@ impl Draft<'_> {
             .config
             .get("deliver_policy")
             .is_none_or(|policy| policy == "all");
-        if starts_at_first && self.situation.last.has_replica_on(key, &RESETS_SINCE) {
+        if starts_at_first
+            && self
+                .situation
+                .observed
+                .last
+                .has_replica_on(key, &RESETS_SINCE)
+        {
             let text = format!("Move consumer {label} to sequence {next}.");
             return self.request(key, text, &subject("RESET"), &json!({ "seq": next }));
         }

@@ -95,7 +95,7 @@ impl Draft<'_> {
             )
         });
         let first = systems.next().flatten();
-        self.situation.last.streams.is_empty()
+        self.situation.observed.last.streams.is_empty()
             && self.situation.nodes_in(NodeState::Lost).is_empty()
             && self.commands.options.dismissed.is_empty()
             && first.is_some()
@@ -256,7 +256,7 @@ impl Draft<'_> {
     fn republish(&mut self, keys: &[StreamKey]) {
         let mut replaced = Vec::from_iter(keys);
         replaced.retain(|key| {
-            let seen = self.situation.last.streams.get(key);
+            let seen = self.situation.observed.last.streams.get(key);
             seen.zip(self.findings[*key].evidence.as_ref())
                 .is_some_and(|(one, backup)| {
                     one.info.state.messages > 0
@@ -314,14 +314,20 @@ impl Draft<'_> {
     /// Servers do not report how far a stream has copied its sources.
     fn warn_about_sources(&mut self, keys: &[StreamKey]) {
         let is_restored = |key: &StreamKey| keys.binary_search(key).is_ok();
-        let survivors = self.situation.last.streams.iter().filter(|(key, one)| {
-            self.situation
-                .links()
-                .upstreams(key)
-                .any(|(_, one)| is_restored(&one))
-                && one.info.mirror.is_none()
-                && !is_restored(key)
-        });
+        let survivors = self
+            .situation
+            .observed
+            .last
+            .streams
+            .iter()
+            .filter(|(key, one)| {
+                self.situation
+                    .links()
+                    .upstreams(key)
+                    .any(|(_, one)| is_restored(&one))
+                    && one.info.mirror.is_none()
+                    && !is_restored(key)
+            });
         let later = keys
             .iter()
             .filter(|key| self.has_source_of_another_time(key));

@@ -29,60 +29,63 @@ fn triage_boxed<'a>(
     options: &'a TriageOptions,
 ) -> BoxFuture<'a, Result<Triage>> {
     Box::pin(async move {
-        let situation = &Situation::observe(system, options).await?;
-        let findings = diagnose(situation, options);
-        let outage = assess(situation, &findings);
-        let commands = Commands {
-            system: &system.connection,
-            situation,
+        Ok(conclude(
+            &Situation::observe(system, options).await?,
             options,
-        };
-        let mut steps = word(commands, &findings, &plan(&outage));
-        let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
-            account: situation.account_name(&key.account).clone(),
-            stream: key.name,
-            case: finding.case,
-            detail: finding.detail,
-            missing: finding.missing,
-            backup: finding.backup.map(|one| BackupChoice {
-                taken_at: one.taken_at_text(),
-                path: one.path,
-                messages: one.messages,
-                last_sequence: one.last_sequence,
-            }),
-        }));
-        streams.sort_by_key(|one| (one.case, one.account.clone()));
-        let unchecked = find_unchecked(situation, options.backups.as_ref());
-        let worst = streams.first().map_or(Case::Healthy, |one| one.case);
-        let verdict = decide(worst, &steps, &unchecked);
-        let summary = match verdict {
-            Verdict::Healthy => {
-                steps.clear();
-                format!(
-                    "the system is healthy: {}, nothing to do",
-                    count(streams.len() as u64, "stream")
-                )
-            }
-            Verdict::Undecided => summarize(&outage).unwrap_or_else(|| {
-                String::from("The servers work, but a repair or a check has not finished.")
-            }),
-            Verdict::NeedsAction => summarize(&outage).unwrap_or_else(|| {
-                String::from("The servers work, but the system lacks a server or a JWT.")
-            }),
-        };
-        let call = situation.call();
-        let meta_leader = call.meta_leader.clone().filter(|_| call.is_led());
-        Ok(Triage {
-            verdict,
-            summary,
-            nodes: situation.nodes.clone(),
-            meta_group: call.meta_quorum(),
-            meta_leader,
-            streams,
-            steps,
-            unchecked,
-        })
+        ))
     })
+}
+
+/// Diagnoses the streams, and plans the steps. It sends no request.
+pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage {
+    let findings = diagnose(situation, options);
+    let outage = assess(situation, &findings);
+    let commands = Commands { situation, options };
+    let mut steps = word(commands, &findings, &plan(&outage));
+    let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
+        account: situation.account_name(&key.account).clone(),
+        stream: key.name,
+        case: finding.case,
+        detail: finding.detail,
+        missing: finding.missing,
+        backup: finding.backup.map(|one| BackupChoice {
+            taken_at: one.taken_at_text(),
+            path: one.path,
+            messages: one.messages,
+            last_sequence: one.last_sequence,
+        }),
+    }));
+    streams.sort_by_key(|one| (one.case, one.account.clone()));
+    let unchecked = find_unchecked(situation, options.backups.as_ref());
+    let worst = streams.first().map_or(Case::Healthy, |one| one.case);
+    let verdict = decide(worst, &steps, &unchecked);
+    let summary = match verdict {
+        Verdict::Healthy => {
+            steps.clear();
+            format!(
+                "the system is healthy: {}, nothing to do",
+                count(streams.len() as u64, "stream")
+            )
+        }
+        Verdict::Undecided => summarize(&outage).unwrap_or_else(|| {
+            String::from("The servers work, but a repair or a check has not finished.")
+        }),
+        Verdict::NeedsAction => summarize(&outage).unwrap_or_else(|| {
+            String::from("The servers work, but the system lacks a server or a JWT.")
+        }),
+    };
+    let call = situation.call();
+    let meta_leader = call.meta_leader.clone().filter(|_| call.is_led());
+    Triage {
+        verdict,
+        summary,
+        nodes: situation.nodes.clone(),
+        meta_group: call.meta_quorum(),
+        meta_leader,
+        streams,
+        steps,
+        unchecked,
+    }
 }
 
 fn decide(worst: Case, steps: &[Step], unchecked: &[Unchecked]) -> Verdict {
@@ -107,30 +110,47 @@ fn decide(worst: Case, steps: &[Step], unchecked: &[Unchecked]) -> Verdict {
 }
 
 fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec<Unchecked> {
-    let (mut facts, call) = (situation.facts.clone(), situation.call());
-    situation.health.unanswered.iter().for_each(|what| {
-        facts.check_unanswered(format!("{what}; if it is slow, raise --time-limit"))
-    });
+    let call = situation.call();
+    let mut facts = Facts {
+        unchecked: situation.open_checks.0.clone(),
+        ..Facts::default()
+    };
+    situation
+        .observed
+        .health
+        .unanswered
+        .iter()
+        .for_each(|what| {
+            facts.check_unanswered(format!("{what}; if it is slow, raise --time-limit"))
+        });
     call.describe_other_domains()
-        .chain(describe_hidden_obstacles(&situation.last))
+        .chain(describe_hidden_obstacles(&situation.observed.last))
         .for_each(|what| facts.skip_check(what));
-    if !call.is_led() || (!situation.health.is_complete() && situation.health.unanswered.is_empty())
+    if !call.is_led()
+        || (!situation.observed.health.is_complete()
+            && situation.observed.health.unanswered.is_empty())
     {
         facts.check_unanswered("whether the servers have started all of their streams, because not all of them follow a meta leader");
     }
     let unlisted = situation
+        .observed
         .last
         .accounts
         .iter()
         .filter(|(id, _)| !situation.listed.contains_key(*id));
     let unlisted = list(unlisted.map(|(_, name)| name));
-    if let Some(unseen) = situation.last.unseen().filter(|_| !unlisted.is_empty()) {
+    if let Some(unseen) = situation
+        .observed
+        .last
+        .unseen()
+        .filter(|_| !unlisted.is_empty())
+    {
         facts.check_unanswered(format!(
             "streams of {unlisted} that are only on {unseen} and in no backup; to list them, it needs a meta leader and a login (--context, --creds-dir)"
         ));
     }
-    let lagging = (situation.last.streams.iter()).filter(|(key, seen)| {
-        let earlier = situation.first.streams.get(*key);
+    let lagging = (situation.observed.last.streams.iter()).filter(|(key, seen)| {
+        let earlier = situation.observed.first.streams.get(*key);
         let has_lagged = earlier.is_some_and(|earlier| earlier.info.has_lagging_source());
         has_lagged && seen.info.has_lagging_source() && !situation.links().has_stopped(key)
     });
@@ -148,7 +168,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         );
         facts.unchecked.push(Unchecked {
             what,
-            no_response: situation.last.streams.is_empty(),
+            no_response: situation.observed.last.streams.is_empty(),
         });
         return facts.unchecked;
     };
@@ -161,14 +181,17 @@ fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &
         facts.check_unanswered("streams that were lost, because no backup of this system was found in a repository, or within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
     }
     if !backups.is_empty() {
-        backups.note_unsaved_accounts(&situation.last, |_, _| true, facts);
+        backups.note_unsaved_accounts(&situation.observed.last, |_, _| true, facts);
     }
     if let Some(known) = &situation.jwts {
         // The plan pushes the others.
         let is_known = |id: &str, _: &str| known.contains(id) || situation.expired.contains(id);
         backups.find_lost_jwts(is_known, facts);
     }
-    if situation.last.streams.is_empty() && situation.absences.is_empty() && !backups.is_empty() {
+    if situation.observed.last.streams.is_empty()
+        && situation.absences.is_empty()
+        && !backups.is_empty()
+    {
         facts.check_unanswered("whether the system has lost everything: it has no stream, and --dismiss hides all that it had");
     }
     backups

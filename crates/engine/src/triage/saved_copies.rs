@@ -21,7 +21,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::links::resolve_saved;
 use super::options::TriageOptions;
-use super::situation::{Situation, UnfitBackup};
+use super::situation::{AccountLogins, Situation, UnfitBackup};
 use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
@@ -33,6 +33,7 @@ impl Situation {
     /// the restore, which then exits with 12.
     pub(super) async fn compare_saved_copies(
         &self,
+        logins: &AccountLogins,
         (backups, options): (&SystemBackups, &TriageOptions),
         deadline: Instant,
     ) -> BTreeSet<UnfitBackup> {
@@ -55,7 +56,7 @@ impl Situation {
                     let later = (backups.recent(&upstream))
                         .filter(|(_, other)| other.begins_after(&copied, backup.taken_at));
                     misfits.extend(later.map(|(other, _)| misfit(Some(other.taken_at))));
-                    if let Some(staying) = self.find_staying(&upstream, &key, backups) {
+                    if let Some(staying) = self.find_staying(logins, &upstream, &key, backups) {
                         let misfit = misfit(None);
                         checks.push(async move {
                             let fits = timeout_at(deadline, staying.fit(&copied, budget));
@@ -76,13 +77,14 @@ impl Situation {
     /// Returns the upstream of a copy that can need a restore: it is gone, has gone back, or is a mirror that is ahead.
     fn find_staying(
         &self,
+        logins: &AccountLogins,
         upstream: &StreamKey,
         copy: &StreamKey,
         backups: &SystemBackups,
     ) -> Option<StayingUpstream> {
-        let info = &self.last.streams.get(upstream)?.info;
+        let info = &self.observed.last.streams.get(upstream)?.info;
         let (saved, _) = backups.recent(copy).next()?;
-        let is_in_order = self.last.streams.get(copy).is_some_and(|own| {
+        let is_in_order = self.observed.last.streams.get(copy).is_some_and(|own| {
             let reached = own.info.state.reached_sequence();
             let lead = Link::between(reached, info.state.last_seq).judge().lead();
             let is_ahead = own.info.mirror.is_some() && lead.is_some();
@@ -92,7 +94,7 @@ impl Situation {
             self.call().is_led() && info.is_from_leader() && !self.is_set_back(upstream);
         (!is_in_order && is_readable).then(|| StayingUpstream {
             info: info.clone(),
-            reader: self.logins.get(&upstream.account).cloned(),
+            reader: logins.get(&upstream.account).cloned(),
         })
     }
 }

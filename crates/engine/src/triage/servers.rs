@@ -36,14 +36,14 @@ impl Draft<'_> {
     fn describe_remedy(&self, obstacle: &Obstacle) -> String {
         format!(
             "Make room: {}; {}.",
-            obstacle.describe(&self.situation.last),
+            obstacle.describe(&self.situation.observed.last),
             obstacle.remedy()
         )
     }
 
     pub(super) fn stop(&mut self, node: &str) {
         let mut step = steps::stop(node);
-        let mut streams = self.situation.last.streams.values();
+        let mut streams = self.situation.observed.last.streams.values();
         step.destructive = streams.any(|seen| {
             seen.store() == Storage::Memory && seen.holders().any(|holder| holder == node)
         });
@@ -54,6 +54,7 @@ impl Draft<'_> {
         let mut step = steps::restart(node);
         let volatile = self
             .situation
+            .observed
             .last
             .streams
             .iter()
@@ -78,7 +79,7 @@ impl Draft<'_> {
 
     fn find_volatile_consumers(&self, node: &str) -> Vec<String> {
         let mut names = Vec::new();
-        for (key, seen) in &self.situation.last.streams {
+        for (key, seen) in &self.situation.observed.last.streams {
             let volatile = seen.single_consumers().filter(|consumer| {
                 let is_in_memory = seen.store() == Storage::Memory
                     || consumer
@@ -129,7 +130,7 @@ impl Draft<'_> {
         let unseen = self
             .findings
             .keys()
-            .filter(|key| !situation.last.streams.contains_key(key));
+            .filter(|key| !situation.observed.last.streams.contains_key(key));
         let mut names: Vec<_> = unseen.map(|key| situation.label(key)).collect();
         for (key, absences) in &situation.absences {
             let gone = absences

@@ -1,4 +1,5 @@
-//! The evidence of a triage.
+//! The evidence of a triage: an observation, and what logins and backups add to it. It has no connection, so the diagnosis and
+//! the plan are pure functions of it, and tests can replay it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,24 +8,49 @@ use semver::Version;
 use time::OffsetDateTime;
 
 use super::result::NodeState;
-use crate::audit::{Absence, Difference, Facts, Obstacle, Severity, compare_replicas};
+use crate::audit::{Absence, Difference, Obstacle, Severity, Unchecked, compare_replicas};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, ConsumerInfo};
 use crate::links::{Fork, Position, SurveyedLinks};
-use crate::survey::{Health, Imports, RollCall, SeenStream, Survey, is_same_node};
+use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
 use lifeboat_archive::model::parse_time_ns;
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
 
+/// The connections with which the evidence is read, by the id of their account.
+pub(super) type AccountLogins = BTreeMap<String, Connection>;
+
+/// The checks that were not made.
+#[derive(Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct OpenChecks(pub(super) Vec<Unchecked>);
+
+impl OpenChecks {
+    /// Records a check that was not requested, or not possible.
+    pub(super) fn skip_check(&mut self, what: impl Into<String>) {
+        self.add(what.into(), false);
+    }
+
+    pub(super) fn check_unanswered(&mut self, what: impl Into<String>) {
+        self.add(what.into(), true);
+    }
+
+    fn add(&mut self, what: String, no_response: bool) {
+        self.0.push(Unchecked { what, no_response });
+    }
+}
+
 /// The backup of a copy that has another history than an upstream, or than a backup of that. Their times name the backups.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct UnfitBackup {
     pub(super) copy: (StreamKey, OffsetDateTime),
     pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
 }
 
 /// How far a stream has copied one of its sources.
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct SourceProgress {
     pub(super) position: Position,
     /// The creation of the upstream that its last message is from.
@@ -32,13 +58,11 @@ pub(super) struct SourceProgress {
 }
 
 #[derive(Default)]
+#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Situation {
-    pub(super) first: Survey,
-    pub(super) last: Survey,
-    /// Whether the two surveys are far enough apart to show what lasts.
-    pub(super) is_lasting: bool,
-    pub(super) health: Health,
-    pub(super) imports: Imports,
+    pub(super) observed: Observation,
+    /// When the triage began, by its own clock.
+    pub(super) time_ns: i128,
     pub(super) nodes: BTreeMap<String, NodeState>,
     /// The responding servers without a log of the meta group.
     pub(super) empty_servers: BTreeSet<String>,
@@ -59,22 +83,47 @@ pub(super) struct Situation {
     pub(super) outdated: BTreeSet<String>,
     /// The progress of each source of a stream, in the order of its configuration at the first survey. That needs a login.
     pub(super) positions: BTreeMap<StreamKey, Vec<SourceProgress>>,
-    pub(super) logins: BTreeMap<String, Connection>,
+    /// The options with which a command logs in to the system account.
+    pub(super) system_login: Vec<String>,
+    /// Those of each account that has a login, by id.
+    pub(super) logins: BTreeMap<String, Vec<String>>,
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
+    #[cfg_attr(test, serde(skip))]
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that differ from an upstream, each with that.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
     pub(super) misfits: BTreeSet<UnfitBackup>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
-    /// Only its checks that were not made are used.
-    pub(super) facts: Facts,
+    pub(super) open_checks: OpenChecks,
+}
+
+/// Returns the followers of a stream that differ from its leader, the worst first.
+pub(super) fn find_differences<'a>(
+    observed: &Observation,
+    key: &StreamKey,
+    now: &'a SeenStream,
+) -> Vec<(Difference, &'a String)> {
+    let last = &observed.last;
+    let responds = |node: &str| last.roll_call.server(node).is_some() && !last.slow.contains(node);
+    compare_replicas(
+        observed.first.streams.get(key).unwrap_or(now),
+        now,
+        responds,
+    )
+}
+
+/// The votes of empty servers count only if all members vote.
+pub(super) fn lacks_meta_quorum(call: &RollCall, empty_servers: usize) -> bool {
+    call.meta_quorum().is_some_and(|group| {
+        group.responding < group.members && group.responding < group.needed + empty_servers
+    })
 }
 
 impl Situation {
     pub(super) fn call(&self) -> &RollCall {
-        &self.last.roll_call
+        &self.observed.last.roll_call
     }
 
     pub(super) fn differences<'a>(
@@ -82,9 +131,7 @@ impl Situation {
         key: &StreamKey,
         now: &'a SeenStream,
     ) -> Vec<(Difference, &'a String)> {
-        let responds =
-            |node: &str| self.call().server(node).is_some() && !self.last.slow.contains(node);
-        compare_replicas(self.first.streams.get(key).unwrap_or(now), now, responds)
+        find_differences(&self.observed, key, now)
     }
 
     pub(super) fn state_of(&self, node: &str) -> Option<NodeState> {
@@ -112,15 +159,13 @@ impl Situation {
             .absent_names()
             .into_iter()
             .filter(|node| self.state_of(node) != Some(NodeState::Lost));
-        absent.chain(self.last.slow.iter().cloned()).collect()
+        absent
+            .chain(self.observed.last.slow.iter().cloned())
+            .collect()
     }
 
-    /// The votes of empty servers count only if all members vote.
     pub(super) fn lacks_meta_quorum(&self) -> bool {
-        self.call().meta_quorum().is_some_and(|group| {
-            group.responding < group.members
-                && group.responding < group.needed + self.empty_servers.len()
-        })
+        lacks_meta_quorum(self.call(), self.empty_servers.len())
     }
 
     pub(super) fn can_lower_quorums(&self) -> bool {
@@ -157,6 +202,7 @@ impl Situation {
     /// Returns the consumers that can be moved back, each with its saved ack floor. A queue would drop jobs.
     pub(super) fn lost_positions(&self, key: &StreamKey) -> Vec<(&ConsumerInfo, u64)> {
         let seen = self
+            .observed
             .last
             .streams
             .get(key)
@@ -171,24 +217,25 @@ impl Situation {
 
     /// Returns the accounts that have streams, and whose JWT or configuration the servers lack.
     pub(super) fn lacking_accounts(&self) -> BTreeSet<String> {
-        let used = self.last.streams.keys().map(|key| &key.account);
+        let used = self.observed.last.streams.keys().map(|key| &key.account);
         let without_jwt =
             used.filter(|id| self.jwts.as_ref().is_some_and(|ids| !ids.contains(*id)));
         without_jwt
-            .chain(&self.health.unknown_accounts)
+            .chain(&self.observed.health.unknown_accounts)
             .cloned()
             .collect()
     }
 
     /// Returns the servers that have started before they knew an account.
     pub(super) fn detached_servers(&self) -> BTreeSet<String> {
-        if !self.health.unknown_accounts.is_empty() {
+        if !self.observed.health.unknown_accounts.is_empty() {
             return self.call().servers.keys().cloned().collect();
         }
-        self.health
+        self.observed
+            .health
             .streams
             .keys()
-            .flat_map(|key| self.health.detached(key, &self.last))
+            .flat_map(|key| self.observed.health.detached(key, &self.observed.last))
             .collect()
     }
 
@@ -199,11 +246,7 @@ impl Situation {
     }
 
     pub(super) fn links(&self) -> SurveyedLinks<'_> {
-        SurveyedLinks {
-            first: &self.first,
-            last: &self.last,
-            imports: &self.imports,
-        }
+        SurveyedLinks::of(&self.observed)
     }
 
     /// Whether a stream can need a restore. A doubt leaves it as it is.
@@ -224,11 +267,12 @@ impl Situation {
     pub(super) fn account_fault(&self, id: &String) -> Option<&'static str> {
         if self.expired.contains(id) {
             Some("has an expired JWT")
-        } else if self.health.unknown_accounts.contains(id) {
+        } else if self.observed.health.unknown_accounts.contains(id) {
             Some(UNKNOWN_ACCOUNT)
         } else {
-            self.health
-                .lacks_jetstream(id, &self.last)
+            self.observed
+                .health
+                .lacks_jetstream(id, &self.observed.last)
                 .then_some("no longer has JetStream")
         }
     }

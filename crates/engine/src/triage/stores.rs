@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
-use super::situation::Situation;
+use super::situation::{AccountLogins, Situation};
 use crate::backup::for_each_account;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::config::Storage;
@@ -15,7 +15,7 @@ use lifeboat_archive::model::config::Storage;
 impl Situation {
     /// With a meta leader, an empty server gets its log within seconds.
     pub(super) async fn find_empty_servers(&mut self, system: &Connection, within: Duration) {
-        let call = &self.last.roll_call;
+        let call = &self.observed.last.roll_call;
         if call.is_led() {
             return;
         }
@@ -37,16 +37,17 @@ impl Situation {
     }
 
     /// A server drops damaged messages when it starts. In a stream with further replicas, the counts show that.
-    pub(super) async fn find_dropped_messages(&mut self, deadline: Instant) {
+    pub(super) async fn find_dropped_messages(
+        &mut self,
+        logins: &AccountLogins,
+        deadline: Instant,
+    ) {
         let this = &*self;
-        let candidates = this.last.streams.iter().filter(|(_, seen)| {
+        let candidates = this.observed.last.streams.iter().filter(|(_, seen)| {
             seen.peers.len() == 1 && seen.store() == Storage::File && this.has_restarted(seen)
         });
         let reads = for_each_account(candidates.map(|(key, seen)| async move {
-            let login = this
-                .logins
-                .get(&key.account)
-                .filter(|_| this.call().is_led());
+            let login = logins.get(&key.account).filter(|_| this.call().is_led());
             let read = match login {
                 Some(login) => timeout_at(deadline, login.dropped_bytes(&seen.info)).await,
                 None => Ok(Ok(None)),
@@ -65,13 +66,13 @@ impl Situation {
             }
         }
         if !unanswered.is_empty() {
-            self.facts.check_unanswered(format!(
+            self.open_checks.check_unanswered(format!(
                 "whether restarted servers have dropped damaged messages of {}",
                 list(&unanswered)
             ));
         }
         if !unread.is_empty() {
-            self.facts.skip_check(format!(
+            self.open_checks.skip_check(format!(
                 "whether restarted servers have dropped damaged messages, which needs a login and at most 100,000 gaps: {}",
                 list(&unread)
             ));

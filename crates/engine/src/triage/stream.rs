@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use glob::Pattern;
 use serde_json::Value;
-use time::OffsetDateTime;
+use time::Duration;
 
 use super::finding::Finding;
 use super::options::TriageOptions;
@@ -162,11 +162,9 @@ impl<'a> Stream<'a> {
     }
 
     pub(super) fn restore(self, backup: &Backup, reason: &str) -> Finding {
-        let age = span_text(
-            (OffsetDateTime::now_utc() - backup.taken_at)
-                .try_into()
-                .unwrap_or_default(),
-        );
+        let age_ns = self.situation.time_ns - backup.taken_at.unix_timestamp_nanos();
+        let age = Duration::nanoseconds(age_ns.try_into().unwrap_or(0));
+        let age = span_text(age.try_into().unwrap_or_default());
         let mut detail = format!(
             "{reason}; {} has {} and is {age} old, so it lacks what came after sequence {}",
             self.place(backup),
@@ -183,7 +181,7 @@ impl<'a> Stream<'a> {
             .baseline_of(backup)
             .and_then(Baseline::topology)
             .cloned();
-        let seen = self.situation.last.streams.get(self.key);
+        let seen = self.situation.observed.last.streams.get(self.key);
         let basis = match seen.is_none_or(|seen| seen.info.state.messages == 0) {
             true => Basis::Fact,
             false => Basis::Suspicion,
@@ -212,7 +210,7 @@ impl<'a> Stream<'a> {
     }
 
     pub(super) fn if_lasting(self, finding: Finding) -> Finding {
-        match self.situation.is_lasting {
+        match self.situation.observed.is_lasting {
             true => finding,
             false => Finding::new(
                 Unknown,

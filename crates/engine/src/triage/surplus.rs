@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
 use super::forks::Unread;
-use super::situation::Situation;
+use super::situation::{AccountLogins, Situation};
 
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
@@ -20,17 +20,17 @@ use crate::links::{UNCOUNTED, count_surplus, find_countable, visible_surplus};
 
 impl Situation {
     /// It has to run before any message is read.
-    pub(super) async fn count_surpluses(&mut self, deadline: Instant) {
+    pub(super) async fn count_surpluses(&mut self, logins: &AccountLogins, deadline: Instant) {
         let visible =
-            (self.last.streams.iter()).map(|(key, one)| (key, visible_surplus(&one.info)));
+            (self.observed.last.streams.iter()).map(|(key, one)| (key, visible_surplus(&one.info)));
         self.surpluses = (visible
             .filter(|one| one.1 > 0)
             .map(|(key, surplus)| (key.clone(), surplus)))
         .collect();
         let this = &*self;
-        let mirrors = find_countable(&this.last).filter(|(key, _)| !this.is_set_back(key));
+        let mirrors = find_countable(&this.observed.last).filter(|(key, _)| !this.is_set_back(key));
         let counts = for_each_account(mirrors.map(|(key, info)| async move {
-            let counted = timeout_at(deadline, this.count_surplus(key, info)).await;
+            let counted = timeout_at(deadline, this.count_surplus(logins, key, info)).await;
             (key.clone(), counted.unwrap_or(Err(Unread::Late)))
         }));
         let (mut unread, mut late) = (Vec::new(), Vec::new());
@@ -43,10 +43,10 @@ impl Situation {
             }
         }
         if !unread.is_empty() {
-            (self.facts).skip_check(format!("{UNCOUNTED}: {}", list(&unread)));
+            (self.open_checks).skip_check(format!("{UNCOUNTED}: {}", list(&unread)));
         }
         if !late.is_empty() {
-            self.facts.check_unanswered(format!(
+            self.open_checks.check_unanswered(format!(
                 "whether these mirrors were set back by their upstreams; raise --time-limit: {}",
                 list(&late)
             ));
@@ -58,11 +58,16 @@ impl Situation {
         self.surpluses.contains_key(key)
     }
 
-    async fn count_surplus(&self, key: &StreamKey, mirror: &StreamInfo) -> Result<u64, Unread> {
-        let login = (self.logins.get(&key.account)).filter(|_| self.call().is_led());
+    async fn count_surplus(
+        &self,
+        logins: &AccountLogins,
+        key: &StreamKey,
+        mirror: &StreamInfo,
+    ) -> Result<u64, Unread> {
+        let login = (logins.get(&key.account)).filter(|_| self.call().is_led());
         let upstream =
-            (self.links().mirrored(key)).filter(|one| self.last.streams.contains_key(one));
-        let upstream = upstream.and_then(|one| self.logins.get(&one.account));
+            (self.links().mirrored(key)).filter(|one| self.observed.last.streams.contains_key(one));
+        let upstream = upstream.and_then(|one| logins.get(&one.account));
         let counted = count_surplus(login.ok_or(Unread::NotPossible)?, mirror, upstream);
         counted.await?.ok_or(Unread::NotPossible)
     }

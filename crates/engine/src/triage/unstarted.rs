@@ -35,7 +35,7 @@ impl Stream<'_> {
 
     /// Finds a single replica that does not start, while all others run, form a majority, and agree with their leader.
     pub(super) fn judge_unstarted_replica(self, seen: &SeenStream) -> Option<Finding> {
-        let errors = self.situation.health.streams.get(self.key)?;
+        let errors = self.situation.observed.health.streams.get(self.key)?;
         let (node, error) = errors.first_key_value()?;
         let is_unstarted = error.contains(STORE_ERROR) && !seen.replicas.contains_key(node);
         let running = seen.replicas.len();

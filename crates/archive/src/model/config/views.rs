@@ -26,7 +26,8 @@ pub struct StreamConfig<'a>(Option<&'a Object>);
 pub struct ConsumerConfig<'a>(Option<&'a Object>);
 
 /// Where a server keeps a stream.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Storage {
     File,
     Memory,

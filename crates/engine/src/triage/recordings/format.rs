@@ -1,0 +1,117 @@
+//! Stores a situation as JSON.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::audit::{Absence, AbsenceKind, Backup, Severity};
+use crate::copies::StreamKey;
+use crate::triage::situation::Situation;
+
+const FILE: &str = "situation.json";
+/// Stands for the directory of the recording, which also has its backup.
+const DIRECTORY: &str = "$DIRECTORY";
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Recording {
+    situation: Situation,
+    absences: BTreeMap<StreamKey, Vec<RecordedAbsence>>,
+}
+
+/// The JSON of an [`Absence`] is released, and lacks its evidence.
+#[derive(Serialize, Deserialize)]
+struct RecordedAbsence {
+    severity: Severity,
+    kind: AbsenceKind,
+    consumer: Option<String>,
+    detail: String,
+    evidence: Option<(Backup, String)>,
+    ack_floor: Option<u64>,
+    may_be_finished: bool,
+}
+
+impl Recording {
+    /// Writes a situation whose paths are in `scratch`.
+    pub(super) fn write(mut situation: Situation, scratch: &Path, directory: &Path) {
+        // The audit needs three surveys. The others only make the file large.
+        let between = &mut situation.observed.between;
+        between.drain(..between.len().saturating_sub(1));
+        let absences = std::mem::take(&mut situation.absences).into_iter();
+        let absences =
+            absences.map(|(key, all)| (key, all.into_iter().map(RecordedAbsence::of).collect()));
+
+        let absences = absences.collect();
+        let text = serde_json::to_string(&Self {
+            situation,
+            absences,
+        })
+        .unwrap();
+        fs::write(
+            directory.join(FILE),
+            text.replace(scratch.to_str().unwrap(), DIRECTORY) + "\n",
+        )
+        .unwrap();
+    }
+
+    pub(super) fn read(directory: &Path) -> Situation {
+        let text = fs::read_to_string(directory.join(FILE)).unwrap();
+        let text = text.replace(DIRECTORY, directory.to_str().unwrap());
+        let Self {
+            mut situation,
+            absences,
+        } = serde_json::from_str(&text).unwrap();
+
+        for (key, recorded) in absences {
+            let all = recorded
+                .into_iter()
+                .map(|absence| absence.of_stream(&key.name))
+                .collect();
+            situation.absences.insert(key, all);
+        }
+        situation
+    }
+}
+
+impl RecordedAbsence {
+    fn of(absence: Absence) -> Self {
+        Self {
+            severity: absence.severity,
+            kind: absence.kind,
+            consumer: absence.consumer,
+            detail: absence.detail,
+            evidence: absence.evidence,
+            ack_floor: absence.ack_floor,
+            may_be_finished: absence.may_be_finished,
+        }
+    }
+
+    fn of_stream(self, stream: &str) -> Absence {
+        let mut absence = Absence::new(self.kind, stream, self.detail);
+        absence.severity = self.severity;
+        absence.consumer = self.consumer;
+        absence.evidence = self.evidence;
+        absence.ack_floor = self.ack_floor;
+        absence.may_be_finished = self.may_be_finished;
+        absence
+    }
+}
+
+/// The keys of JSON are strings. The name of a stream has no slash.
+impl Serialize for StreamKey {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("{}/{}", self.account, self.name))
+    }
+}
+
+impl<'de> Deserialize<'de> for StreamKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let (account, name) = text
+            .rsplit_once('/')
+            .ok_or_else(|| D::Error::custom("no account"))?;
+        Ok(Self::new(account, name))
+    }
+}
