@@ -49,6 +49,8 @@ cases! {
     #[ignore = "slow"]
     full_disk_is_reported_or_not_checked,
     full_account_is_not_healthy,
+    #[ignore = "slow"]
+    account_is_blamed_for_reservations_that_its_servers_reject,
     full_account_delays_only_its_own_restores,
     #[ignore = "slow"]
     unused_stream_is_no_sign_of_empty_servers,

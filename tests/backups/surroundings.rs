@@ -96,6 +96,37 @@ async fn names_the_surviving_copies_that_are_harmed(
 }
 
 #[tokio::test]
+async fn a_repeated_restore_names_the_copies_of_a_skipped_stream_again() {
+    let context = start_with_copies("2.15.1").await;
+    for name in ["ALL", "IDLE"] {
+        context.delete_stream(name).await;
+    }
+    let account = context.path("account");
+    let account = account.to_str().unwrap();
+    let _ = context.call(&["backup", "account", account]).expect_code(0);
+    let restore = [
+        "restore",
+        "account",
+        account,
+        "--if-exists",
+        "skip",
+        "--json",
+    ];
+
+    context.publish_bulk(STREAM, 5, 10).await;
+    context.wait_messages("STANDBY", 15).await;
+    let _ = context.call(&restore).expect_code(0);
+
+    context.delete_stream(STREAM).await;
+    let _ = context.call(&restore).expect_code(12);
+    let repeated = context.call(&restore).expect_code(12).json().to_string();
+    assert!(
+        repeated.contains("STANDBY is ahead of its upstream"),
+        "{repeated}"
+    );
+}
+
+#[tokio::test]
 async fn names_the_surviving_upstream_of_a_restored_copy_that_is_ahead() {
     let context = start_with_copies("2.15.1").await;
     let mut backups = Vec::new();

@@ -53,6 +53,35 @@ async def full_disk_is_reported_or_not_checked(path: Path) -> None:
         assert actions_of(result) == ["make-room", "restart-node", "triage-again"]
 
 
+async def account_is_blamed_for_reservations_that_its_servers_reject(
+    path: Path,
+) -> None:
+    config = {"num_replicas": 3, "max_bytes": 20 << 20}
+    # 2.12.8 counts the replicas of a new stream once.
+    for version, admitted in (("2.12.8", "AB"), ("2.15.1", "A")):
+        async with Servers(path / version, nodes=3, version=version) as servers:
+            accounts = {name: servers.account_config(name) for name in servers.keys}
+            accounts["billing"]["jetstream"] = {"max_file": 100 << 20}
+            servers.extra_config = {"accounts": accounts}
+            await servers.start()
+            shop, billing = await servers.login("shop"), await servers.login("billing")
+            for name in "AB":
+                await shop.create(name, **config)
+                body = {"name": name, **config}
+                response = await billing.request(f"$JS.API.STREAM.CREATE.{name}", body)
+                assert ("error" not in response) == (name in admitted), response
+            for name in admitted:
+                await billing.api(f"STREAM.DELETE.{name}")
+
+            await servers.expect(0, "backup account b --context shop")
+            restore = "restore account b --context billing"
+            if admitted == "AB":
+                await servers.expect(0, f"{restore} --dry-run")
+            else:
+                result = await servers.expect(15, restore, "the account allows")
+                assert "max_file_store" not in result.stderr, result
+
+
 async def full_account_is_not_healthy(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         accounts = {name: servers.account_config(name) for name in servers.keys}

@@ -148,7 +148,7 @@ fn streams_with_room_to_spare_are_not_arranged() {
     let old = stream(1, 12, 10);
     assert!(
         fits(
-            &Target::with_free(&[18]),
+            &Target::with_free(&[17]),
             &[replacing(old, old), demands[1].clone()]
         )
         .len()
@@ -156,7 +156,7 @@ fn streams_with_room_to_spare_are_not_arranged() {
     );
     assert!(
         fits(
-            &Target::with_free(&[19]),
+            &Target::with_free(&[18]),
             &[replacing(old, old), demands[1].clone()]
         )
         .is_empty()
