@@ -17,6 +17,7 @@ use crate::restore_test::RestoreTestError;
 use crate::spec::Diagnostic;
 use lifeboat_archive::ArchiveError;
 use lifeboat_archive::offline::OfflineError;
+use lifeboat_check::compat::remarks::is_about_newer_format;
 use lifeboat_check::format::NewerFormat;
 use lifeboat_engine::backup::BackupError;
 use lifeboat_engine::jetstream::{ContextError, RequestError};
@@ -77,7 +78,7 @@ exit_codes! {
 
 impl From<Diagnostic> for Failure {
     fn from(error: Diagnostic) -> Self {
-        let is_newer = NewerFormat::is_message(&error.message);
+        let is_newer = is_about_newer_format(&error.message);
         let exit = if is_newer {
             Exit::Unsupported
         } else {

@@ -2,6 +2,7 @@
 
 mod config_reads;
 mod module_graph;
+mod sentences;
 mod unrun_tests;
 
 use std::fs;

@@ -1,7 +1,10 @@
-//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old key.
+//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old key. [`remarks`] reads the
+//! sentences of all releases.
 //!
 //! That release also wrote version 1, but under the key `format`. Each function converts a file to the current
 //! layout, and leaves a file in the current layout unchanged.
+
+pub mod remarks;
 
 use std::path::Path;
 

@@ -16,7 +16,8 @@
 
 mod archive;
 mod block_archive;
-mod compat;
+#[doc(hidden)]
+pub mod compat;
 mod compression;
 mod concatenation;
 mod consumer;

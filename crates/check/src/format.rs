@@ -6,6 +6,8 @@ use std::io;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::compat::remarks::UNSUPPORTED;
+
 pub const KEY: &str = "format";
 
 /// The newest format of scenarios, matrices and explorations. Format 2 adds the comparison of the account,
@@ -16,8 +18,6 @@ pub const NEWEST: u64 = 4;
 
 /// The newest format of the results of drills, also as lines of a matrix. Format 3 adds `lifeboat`, and format 4 `delivery`.
 pub const NEWEST_RESULT: u64 = 4;
-
-const UNSUPPORTED: &str = "unsupported format";
 
 /// A file that a later release wrote: its format, and the newest one that this release reads.
 #[derive(Debug, thiserror::Error)]
@@ -30,11 +30,6 @@ impl NewerFormat {
         let causes = std::iter::successors(Some(error), |&error| error.source());
         let mut inner = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref());
         inner.any(|inner| inner.is::<Self>())
-    }
-
-    /// Whether it is the message of a scenario's error, which has no cause.
-    pub fn is_message(message: &str) -> bool {
-        message.starts_with(UNSUPPORTED)
     }
 }
 

@@ -13,9 +13,10 @@ use super::consumers::SavedConsumer;
 use super::digest::DigestWriter;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::resumption::{Resumption, describe_repeated_deliveries};
+use super::resumption::describe_repeated_deliveries;
 use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
 use super::staging::{Staging, is_transient};
+use crate::compat::remarks::is_about_redelivery;
 use crate::model::config::StreamConfig;
 use crate::{
     Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan, Sequences, time_text,
@@ -56,7 +57,7 @@ pub fn replace_messages(
     backup.source_positions()?.write(&staging)?;
 
     let (mut notes, saved) = (backup.notes(), &backup.saved_consumers);
-    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    notes.retain(|note| !is_about_redelivery(note));
     let mut saved_consumers_sha256 = None;
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, &staging)?);

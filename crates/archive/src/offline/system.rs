@@ -9,6 +9,7 @@ use super::digest::sha256;
 use super::document::read_document;
 use super::error::{OfflineError, Result};
 use super::staging::replace_json;
+use crate::compat::remarks::AccountMention;
 use crate::layout::SYSTEM_FILE;
 use crate::model::Origin;
 
@@ -106,9 +107,8 @@ impl SystemRecord {
     /// Whether a sentence names an account, and not one whose name extends that by a further word.
     #[doc(hidden)]
     pub fn mentions(&self, text: &str, account: &str) -> bool {
-        let has = |name: &str| text.contains(&format!("account {name} "));
-        let mut names = self.accounts.values().map(|one| &one.name);
-        has(account) && !names.any(|name| name.starts_with(&format!("{account} ")) && has(name))
+        let names = self.accounts.values().map(|entry| entry.name.as_str());
+        AccountMention(account).is_in(text, names)
     }
 
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
@@ -116,7 +116,7 @@ impl SystemRecord {
     pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
         let is_ignored = |text: &str| {
             self.accounts.iter().any(|(id, one)| {
-                text.starts_with(&format!("account {} ", one.name))
+                AccountMention(&one.name).begins(text)
                     && self.mentions(text, &one.name)
                     && is_left_out(id, one)
             })

@@ -164,7 +164,8 @@ impl Survey {
                 | AccountFact::UndeclaredGone { .. }
                 | AccountFact::UnusedAccount { .. }
                 | AccountFact::ConsumersObserved { .. }
-                | AccountFact::OutOfScope { .. } => {}
+                | AccountFact::OutOfScope { .. }
+                | AccountFact::Unjudged { .. } => {}
                 _ => return None,
             },
             Event::DrillStarted { .. }

@@ -21,6 +21,7 @@ use super::rules::Rules;
 use super::runbook::{self, RunbookFailure};
 use super::state::{Model, StreamCheck};
 use super::{apps, causes, checks, coverage, delivery, metrics};
+use crate::compat::remarks::step_failure;
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, TestResult};
 use lifeboat_archive::model::count;
@@ -188,7 +189,7 @@ fn check_steps(events: &[TimedEvent], report: &mut Draft) {
                 StepResult::Failed { reason } => {
                     report
                         .drill()
-                        .fail(FindingKind::StepFailed, &format!("{step}: {reason}"));
+                        .fail(FindingKind::StepFailed, &step_failure(step, reason));
                 }
                 StepResult::NotRun { reason } => {
                     report.drill().not_run(&format!("{step}: {reason}"))

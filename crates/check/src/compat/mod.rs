@@ -2,3 +2,4 @@
 
 pub(crate) mod history;
 pub mod keys;
+pub mod remarks;

@@ -166,6 +166,14 @@ pub enum AccountFact {
         /// What and why.
         text: String,
     },
+    /// The messages of a stream are not judged.
+    #[doc(hidden)]
+    Unjudged {
+        /// Name of the stream.
+        stream: String,
+        /// Why not.
+        reason: String,
+    },
     /// A fact about the work of the applications.
     #[doc(hidden)]
     Service(ServiceFact),

@@ -7,11 +7,7 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::finding::FindingKind;
-
-// These introduce the remarks in `ExpectedResult::because`. Every release stores and shows that text, so it also judges
-// and explains the records of later ones correctly.
-const LAST_MEASURED: &str = "; last measured on nats-server ";
-const NOT_EXCUSED: &str = "; not excused: ";
+use crate::compat::remarks::{Because, LAST_MEASURED, NOT_EXCUSED};
 
 /// The result of a drill, a restore test, or a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -81,8 +77,7 @@ impl ExpectedResult {
     /// Whether the server is newer than the last one on which the known failure was measured.
     #[doc(hidden)]
     pub fn is_unmeasured(&self) -> bool {
-        self.cause()
-            .is_some_and(|text| text.contains(LAST_MEASURED))
+        self.parts().is_some_and(|parts| parts.is_unmeasured)
     }
 
     /// The expectation of a run that the known failure does not excuse.
@@ -101,13 +96,17 @@ impl ExpectedResult {
     /// The cause of the known failure, without the bounds that a run broke.
     #[doc(hidden)]
     pub fn cause(&self) -> Option<&str> {
-        self.because.as_ref()?.split(NOT_EXCUSED).next()
+        Some(self.parts()?.cause)
+    }
+
+    fn parts(&self) -> Option<Because<'_>> {
+        self.because.as_deref().map(Because::parse)
     }
 
     /// Explains why the known failure does not excuse findings: they are of other kinds, or they broke its bounds.
     #[doc(hidden)]
     pub fn objection(&self, failed_by: &[FindingKind]) -> Option<String> {
-        let bounds = self.because.as_ref()?.split_once(NOT_EXCUSED);
+        let bounds = self.parts()?.broken_bounds;
         let is_new =
             |kind: &&FindingKind| !self.findings.is_empty() && !self.findings.contains(kind);
         let new: Vec<_> = failed_by
@@ -116,7 +115,7 @@ impl ExpectedResult {
             .map(|kind| kind.id())
             .collect();
         let kinds = (!new.is_empty()).then(|| format!("`findings` lacks {}", new.join(", ")));
-        let texts = bounds.map(|(_, text)| text.to_owned()).into_iter();
+        let texts = bounds.map(str::to_owned).into_iter();
         let texts: Vec<_> = texts.chain(kinds).collect();
         (!texts.is_empty()).then(|| texts.join("; "))
     }

@@ -29,6 +29,12 @@ pub(crate) async fn create_streams(context: &DrillContext<'_>) -> Result<(), Str
     for text in context.setup.out_of_scope() {
         record(context, AccountFact::OutOfScope { text });
     }
+    for spec in &context.setup.streams {
+        if let Some(reason) = spec.unjudged_reason() {
+            let stream = spec.name.clone();
+            record(context, AccountFact::Unjudged { stream, reason });
+        }
+    }
     for stream in (context.setup.streams.iter()).filter(|stream| !stream.details.is_later) {
         let connection = context.recorder.clients.of(stream.details.account).admin();
         if stream.details.has_data {

@@ -14,8 +14,9 @@ use super::settings::RestoreTestSettings;
 use super::timing::PhaseTimer;
 use crate::model::TestResult;
 use lifeboat_archive::Level;
+use lifeboat_archive::compat::remarks::is_about_redelivery;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, OfflineError, Resumption, verify};
+use lifeboat_archive::offline::{BackupFiles, OfflineError, verify};
 use lifeboat_engine::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
     TargetAccount, plan_restore_into,
@@ -248,7 +249,7 @@ fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> 
         Check::not_applicable(CheckName::Consumers, "the backup contains no consumers")
     } else {
         let consumers = count(summary.consumers as u64, "consumer");
-        let repeats = |note: &String| note.starts_with(Resumption::NOTE_PREFIX);
+        let repeats = |note: &String| is_about_redelivery(note);
         let detail = match summary.notes.iter().any(repeats) {
             true => format!("{consumers} restored; the notes say which messages come again"),
             false => format!("{consumers} restored with unchanged positions"),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::backups::Backups;
-use super::omission::{STORAGE_LIMITS, is_routine};
+use super::omission::STORAGE_LIMITS;
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
 
 use super::upstreams::Upstream;
@@ -60,14 +60,6 @@ pub struct Unchecked {
     pub what: String,
     /// Whether the check was requested but got no response. The audit is inconclusive then.
     pub no_response: bool,
-}
-
-impl Unchecked {
-    /// Whether a healthy system often gets this remark.
-    #[doc(hidden)]
-    pub fn is_routine(&self) -> bool {
-        is_routine(&self.what)
-    }
 }
 
 impl Facts {

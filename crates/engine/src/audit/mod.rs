@@ -17,6 +17,7 @@ mod check_servers;
 mod check_upstreams;
 mod collect;
 mod collect_upstreams;
+mod compat;
 mod confirmation;
 mod coverage;
 mod dismissal;

@@ -9,13 +9,6 @@ pub(super) const UNDECIDED: &str = "it is undecided";
 /// What the system account can't see in a stream.
 pub(crate) const REGROWN: &str = "were rolled back or purged and have grown again";
 
-/// Whether a healthy system often gets this remark. The released type of a remark has only its text.
-pub(super) fn is_routine(remark: &str) -> bool {
-    [UNDECIDED, STORAGE_LIMITS, REGROWN]
-        .iter()
-        .any(|text| remark.contains(text))
-}
-
 /// The rarest reasons come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Omission {

@@ -14,6 +14,7 @@ use crate::backup::{
     AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts, now,
 };
 use crate::survey::SystemConnection;
+use lifeboat_archive::compat::remarks::AccountMention;
 use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::offline::{Staging, SystemRecord};
 
@@ -117,9 +118,10 @@ fn back_up_system_boxed<'a>(
                 Err(error) => {
                     entry.directory = None;
                     entry.streams.extend(account.seen_streams().cloned());
-                    record
-                        .missing
-                        .push(format!("account {} was not saved: {error}", account.name));
+                    record.missing.push(format!(
+                        "{} was not saved: {error}",
+                        AccountMention(&account.name)
+                    ));
                 }
             }
         }

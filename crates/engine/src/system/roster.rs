@@ -15,6 +15,7 @@ use crate::jetstream::{Connection, Exporter, Jwt, Membership, RequestError};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
 };
+use lifeboat_archive::compat::remarks::AccountMention;
 use lifeboat_archive::model::{NameFilter, count};
 use lifeboat_archive::offline::{AccountEntry, SystemRecord};
 
@@ -145,9 +146,9 @@ impl Roster {
         let unknown = logins
             .named_accounts()
             .filter(|(id, _)| !names.contains_key(*id));
-        record.missing.extend(
-            unknown.map(|(id, label)| format!("the servers do not know account {id} of {label}")),
-        );
+        record.missing.extend(unknown.map(|(id, label)| {
+            format!("the servers do not know {} of {label}", AccountMention(id))
+        }));
         let selected = names
             .iter()
             .filter_map(|(id, name)| Some((id.clone(), options.filter.streams_of(id, name)?)));
@@ -194,7 +195,7 @@ impl Roster {
                 roster
                     .record
                     .missing
-                    .push(format!("account {} {lack}", entry.name));
+                    .push(format!("{} {lack}", AccountMention(&entry.name)));
             }
             roster.record.accounts.insert(id, entry);
         }
@@ -220,7 +221,8 @@ impl Roster {
         for account @ RosterAccount { id, name, .. } in &self.accounts {
             if let Some(error) = imports.failures.get(id) {
                 self.record.missing.push(format!(
-                    "the copies of account {name} can be ahead of their upstreams: {error}"
+                    "the copies of {} can be ahead of their upstreams: {error}",
+                    AccountMention(name)
                 ));
                 continue;
             }
@@ -331,7 +333,10 @@ async fn read_jwts(
             Ok(None) => missing.push(format!(
                 "no resolver has the JWT of account {name}; push it before a server restarts"
             )),
-            Err(error) => missing.push(format!("the JWT of account {name} was not saved: {error}")),
+            Err(error) => missing.push(format!(
+                "the JWT of {} was not saved: {error}",
+                AccountMention(name)
+            )),
         }
     }
     jwts

@@ -7,6 +7,7 @@ use time::OffsetDateTime;
 use time::serde::rfc3339;
 
 use crate::point::{Point, time_text};
+use lifeboat_archive::compat::remarks::AccountMention;
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 use lifeboat_archive::offline::SystemRecord;
 
@@ -113,10 +114,7 @@ impl SystemPoint {
             if has_lost_name {
                 entry.name.clone_from(&earlier.name);
                 for text in &mut self.record.missing {
-                    *text = text.replace(
-                        &format!("account {id} "),
-                        &format!("account {} ", entry.name),
-                    );
+                    *text = AccountMention(id).renamed_in(text, &entry.name);
                 }
             }
             entry.directory.clone_from(&earlier.directory);
@@ -178,7 +176,8 @@ impl SystemPoint {
         for name in &Vec::from_iter(unread.map(|(_, one)| one.name.clone())) {
             if !self.lacks_part_of(name) {
                 self.record.missing.push(format!(
-                    "account {name} has no working login, so its earlier state is kept"
+                    "{} has no working login, so its earlier state is kept",
+                    AccountMention(name)
                 ));
             }
         }

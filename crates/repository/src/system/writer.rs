@@ -16,6 +16,7 @@ use crate::keys::Recipients;
 use crate::point::now;
 use crate::repository::Repository;
 use crate::writer::{HEARTBEAT, Pace, Round, Writer};
+use lifeboat_archive::compat::remarks::AccountMention;
 use lifeboat_archive::model::{Identity, SystemFilter};
 use lifeboat_archive::offline::SystemRecord;
 use lifeboat_engine::backup::{AccountProgress, back_up_changes_together, for_each_account};
@@ -326,7 +327,7 @@ impl SystemWriter {
         point.record.missing.extend(
             failures
                 .iter()
-                .map(|(name, error)| format!("account {name} was not saved: {error}")),
+                .map(|(name, error)| format!("{} was not saved: {error}", AccountMention(name))),
         );
         Ok(rounds)
     }

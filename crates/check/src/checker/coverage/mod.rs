@@ -55,7 +55,9 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<Coverage> {
             TestResult::Pass
         };
         let exceptions = model.index.must_check_except;
-        if exceptions.is_some_and(|exceptions| !line.is_among(exceptions)) {
+        if exceptions
+            .is_some_and(|exceptions| !line.is_among(exceptions, &model.index.unused_accounts))
+        {
             for gap in &line.unchecked {
                 report
                     .drill()

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::checker::state::Reason;
 use crate::model::TestResult;
 
-const ACCOUNT: &str = "account ";
 pub(super) const UNKNOWN_CONFIGURATION: &str =
     "its configuration, because the scenario does not declare it and no application created it";
 
@@ -79,13 +78,21 @@ impl Coverage {
         let text = "its streams, and whether your runbook restores them, because the drill uses another account";
         Self {
             unchecked: vec![String::from(text)],
-            ..Self::new(format!("{ACCOUNT}{name}"), None)
+            ..Self::new(account_name(name), None)
         }
     }
 
-    /// Whether a list has its stream, or it is an account that the list has.
-    pub(super) fn is_among(&self, names: &[String]) -> bool {
-        let account = Some(&self.name).filter(|name| name.starts_with(ACCOUNT));
+    /// Whether a list has its stream, or it is one of the `accounts` and the list has it.
+    pub(super) fn is_among(&self, names: &[String], accounts: &[&str]) -> bool {
+        let is_account = accounts
+            .iter()
+            .any(|account| self.name == account_name(account));
+        let account = Some(&self.name).filter(|_| is_account);
         (self.stream.as_ref().or(account)).is_some_and(|name| names.contains(name))
     }
+}
+
+/// Returns how results and the `unchecked` of a scenario name an account.
+fn account_name(account: &str) -> String {
+    format!("account {account}")
 }

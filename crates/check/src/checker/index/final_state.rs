@@ -3,6 +3,7 @@
 use super::HistoryIndex;
 use super::events::{EventNumber, Replica, ReplicaState};
 use crate::checker::draft::Part;
+use crate::compat::remarks::parse_unjudged;
 use crate::history::{AccountFact, Event};
 
 impl<'a> HistoryIndex<'a> {
@@ -116,6 +117,7 @@ impl<'a> HistoryIndex<'a> {
                 self.observed_consumers.insert(number, consumers);
             }
             AccountFact::OutOfScope { text } => self.add_out_of_scope(text),
+            AccountFact::Unjudged { stream, reason } => drop(self.obstacles.insert(stream, reason)),
             AccountFact::NotAwaited { stream, consumer } => self.not_awaited.push(match consumer {
                 Some(name) => Part::consumer(stream, name),
                 None => Part::Stream(stream.clone()),
@@ -169,14 +171,9 @@ impl<'a> HistoryIndex<'a> {
         }
     }
 
-    /// Histories have only a sentence for a stream that is not judged, so the reason is taken from that here.
     fn add_out_of_scope(&mut self, text: &'a str) {
         self.out_of_scope.push(text);
-        if let Some((stream, note)) = text
-            .strip_prefix("stream ")
-            .and_then(|rest| rest.split_once(": "))
-            && let Some((_, reason)) = note.split_once("are not checked: ")
-        {
+        if let Some((stream, reason)) = parse_unjudged(text) {
             self.obstacles.entry(stream).or_insert(reason);
         }
     }

@@ -8,6 +8,7 @@ use crate::model::{ExpectedResult, FindingKind, TestResult};
 use crate::spec::Result;
 use crate::steps::{STEPS, Step};
 use lifeboat_archive::model::did_you_mean;
+use lifeboat_check::compat::remarks::is_failure_of;
 
 impl Scenario {
     /// The expected result of a run. If the run breaks a bound of the known failure, it is `pass`, and names the bound.
@@ -47,10 +48,10 @@ impl Scenario {
         expected.not_excused(&broken.join("; "))
     }
 
-    /// The step that a finding is about. It is unknown in records of releases that described the step in other words.
+    /// The step that a finding is about.
     fn step_of(&self, finding: &str) -> Option<&Step> {
         let mut steps = self.steps.iter();
-        steps.find(|step| finding.starts_with(&format!("{step}: ")))
+        steps.find(|step| is_failure_of(finding, &step.to_string()))
     }
 
     /// Checks that known failures name kinds of steps. The scenario may lack them, because labs can end early.

@@ -71,6 +71,11 @@ impl StreamSpec {
             || !self.external_consumers.is_empty()
     }
 
+    /// Returns why the drill does not judge its messages.
+    pub(crate) fn unjudged_reason(&self) -> Option<String> {
+        self.details.unjudged.as_ref().map(ToString::to_string)
+    }
+
     /// Describes what the drill does not judge.
     pub(crate) fn out_of_scope(&self) -> Vec<String> {
         let unjudged = self.details.unjudged.iter();

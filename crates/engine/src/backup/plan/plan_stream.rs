@@ -20,9 +20,10 @@ use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
 use lifeboat_archive::ArchiveFormat;
+use lifeboat_archive::compat::remarks::is_about_redelivery;
 use lifeboat_archive::model::Identity;
 use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::offline::{Resumption, raise_size_limit};
+use lifeboat_archive::offline::raise_size_limit;
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
 ///
@@ -198,7 +199,7 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
 fn notes_of(backup: &StreamBackup) -> Vec<String> {
     let mut notes = backup.files.notes();
     notes.extend(backup.files.describe_unsaved_consumers(&backup.scan));
-    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    notes.retain(|note| !is_about_redelivery(note));
     if (backup.files.manifest.as_ref()).is_some_and(|manifest| manifest.replaced) {
         notes.push(String::from(
             "this backup was created automatically by --if-exists replace",

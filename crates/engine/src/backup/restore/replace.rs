@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -12,10 +11,10 @@ use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
-use crate::backup::options::BackupOptions;
+
 use crate::backup::restore_job::RestoreJob;
-use crate::backup::restore_marker::{UNFINISHED, has_marker};
-use crate::backup::save::backup_stream::back_up_stream;
+use crate::backup::restore_marker::has_marker;
+use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
 use lifeboat_archive::offline::{
     AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
@@ -101,14 +100,11 @@ impl RestoreJob<'_> {
             "saving the existing stream {stream} to {}",
             directory.display()
         ));
-        let options = BackupOptions::default();
-        let progress = Arc::new(());
-        let saved = back_up_stream(self.connection, stream, &directory, options, progress);
-        let missing = saved.await?.missing;
+        let missing = back_up_replaced(self.connection, stream, &directory).await?;
         set_saved_config(&directory, &guard.config)?;
         // The mark is set before the stream is deleted. Audits ignore such backups, whatever happens next.
         mark_replaced(&directory, true)?;
-        if let Err(error) = self.check_deletion(missing, chunk_probe).await {
+        if let Err(error) = self.check_deletion(&missing, chunk_probe).await {
             fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
             return Err(error);
         }
@@ -116,15 +112,10 @@ impl RestoreJob<'_> {
     }
 
     /// Checks that the old stream may be deleted, given what its backup lacks.
-    async fn check_deletion(
-        &self,
-        mut missing: Vec<String>,
-        chunk_probe: ChunkProbe,
-    ) -> Result<()> {
+    async fn check_deletion(&self, missing: &[String], chunk_probe: ChunkProbe) -> Result<()> {
         // The backup can have taken hours.
         self.probe_requests(chunk_probe).await?;
-        // Such a stream is saved as it is, and a replacement is one way to finish its restore.
-        missing.retain(|part| !part.ends_with(UNFINISHED));
+
         let obstacle = match missing.is_empty() {
             true => self.plan.find_jobs_taken_since(self.connection).await,
             false => Some(format!(

@@ -17,12 +17,9 @@ use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::jetstream::Connection;
+use lifeboat_archive::compat::remarks::{COUNTS_DIFFER, NOT_LISTED, is_about_listing};
 use lifeboat_archive::model::Identity;
 use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
-
-const COUNTS_DIFFER: &str = "the account counts";
-const NOT_LISTED: &str =
-    "the cluster has no meta leader, so it is unknown whether the account has further streams";
 
 /// Backs up an account to a directory.
 ///
@@ -228,8 +225,7 @@ fn begin_record(
             record.began_at.clone_from(&earlier.began_at);
             // What moved between the saved streams stays missing. Only the counts are compared again.
             record.unexplained.clone_from(&earlier.unexplained);
-            (record.unexplained)
-                .retain(|missing| !missing.starts_with(COUNTS_DIFFER) && missing != NOT_LISTED);
+            (record.unexplained).retain(|missing| !is_about_listing(missing));
             let streams = earlier.streams.iter();
             let saved = streams.filter(|(_, stream)| matches!(stream, StreamRecord::Saved { .. }));
             for (name, stream) in saved {
@@ -270,7 +266,9 @@ pub(super) async fn complete_record(
         overview = fetch_overview(connection).await?.ok();
     }
     if selection.may_lack_names {
-        record.unexplained.push(NOT_LISTED.to_owned());
+        record.unexplained.push(format!(
+            "{NOT_LISTED} whether the account has further streams"
+        ));
     }
     let is_listed = overview.is_some();
     let (counts_after, names) =

@@ -64,6 +64,28 @@ fn back_up_stream_boxed<'a>(
     })
 }
 
+/// Saves a stream before its replacement. Returns what the backup lacks, unless the stream may be deleted.
+pub(crate) fn back_up_replaced<'a>(
+    connection: &'a Connection,
+    stream: &'a str,
+    target: &'a Path,
+) -> BoxFuture<'a, Result<Vec<String>>> {
+    Box::pin(async move {
+        let (connection, options) = (&connection.for_backup(), BackupOptions::default());
+        let pending =
+            prepare_backup(connection, (stream, &[]), target, options, Arc::new(())).await?;
+
+        // An unfinished restore is saved as it is, and a replacement is one way to finish it.
+        let harmless = usize::from(pending.is_unfinished_restore);
+        let missing = pending.rename().await?.conclude(target)?.missing;
+        Ok(if missing.len() > harmless {
+            missing
+        } else {
+            Vec::new()
+        })
+    })
+}
+
 /// Like [`back_up_stream`], without the commit. The `earlier` consumers are restored at these positions, if they have
 /// advanced since.
 pub(super) async fn prepare_backup(
@@ -184,7 +206,8 @@ pub(super) async fn finish(
             "its leader had lost most of its followers, so another one may have acknowledged later messages",
         ));
     }
-    if has_marker(&before.info.config) {
+    let is_unfinished_restore = has_marker(&before.info.config);
+    if is_unfinished_restore {
         remarks.missing.push(String::from(UNFINISHED));
     }
     let gaps = if !has_consumers {
@@ -228,7 +251,9 @@ pub(super) async fn finish(
             (&gaps.saved, Some(start)),
             (manifest, &origin, notes),
         )?;
-        Ok(PendingBackup::new(staging, received.scan))
+        let mut pending = PendingBackup::new(staging, received.scan);
+        pending.is_unfinished_restore = is_unfinished_restore;
+        Ok(pending)
     });
     sealing.await?
 }

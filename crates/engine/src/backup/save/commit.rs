@@ -21,6 +21,8 @@ pub(super) struct Effort {
 
 /// A sealed backup that only waits for the disk.
 pub(super) struct PendingBackup {
+    /// Whether the stream has the marker of a restore, which the backup names as something that it lacks.
+    pub(super) is_unfinished_restore: bool,
     staging: Staging,
     scan: Scan,
     effort: Option<Effort>,
@@ -29,6 +31,7 @@ pub(super) struct PendingBackup {
 impl PendingBackup {
     pub(super) fn new(staging: Staging, scan: Scan) -> Self {
         Self {
+            is_unfinished_restore: false,
             staging,
             scan,
             effort: None,

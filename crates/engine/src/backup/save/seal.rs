@@ -13,9 +13,10 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{StreamState, is_lasting};
+use lifeboat_archive::compat::remarks::is_about_redelivery;
 use lifeboat_archive::model::Origin;
 use lifeboat_archive::offline::{
-    ArchiveFacts, BackupFiles, Manifest, Resumption, SavedConsumer, Staging, assess_scan,
+    ArchiveFacts, BackupFiles, Manifest, SavedConsumer, Staging, assess_scan,
     describe_repeated_deliveries,
 };
 use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
@@ -29,7 +30,7 @@ pub(super) fn seal(
     (manifest, origin, mut notes): (Manifest, &Origin, Vec<String>),
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
-    notes.retain(|note| !note.starts_with(Resumption::NOTE_PREFIX));
+    notes.retain(|note| !is_about_redelivery(note));
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, staging)?);
