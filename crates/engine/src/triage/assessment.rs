@@ -24,12 +24,9 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
         .obstacles
         .iter()
         .filter(|obstacle| obstacle.node().is_none());
-    let streams = findings.iter().map(|(key, finding)| {
-        (
-            key.clone(),
-            assess_stream(finding, situation.observed.last.streams.get(key)),
-        )
-    });
+    let streams = findings
+        .iter()
+        .map(|(key, finding)| (key.clone(), assess_stream(finding, situation.seen(key))));
     Outage {
         servers: assess_servers(situation),
         meta,

@@ -113,7 +113,7 @@ impl Stream<'_> {
                 "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
             );
         }
-        let Some(seen) = situation.observed.last.streams.get(key) else {
+        let Some(seen) = situation.seen(key) else {
             return self.judge_unseen();
         };
         let detached = situation

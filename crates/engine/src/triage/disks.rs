@@ -126,7 +126,7 @@ impl<'a> Draft<'a> {
     {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for key in keys {
-            let seen = self.situation.observed.last.streams.get(key);
+            let seen = self.situation.seen(key);
             let group = Group {
                 is_copy: seen.is_some_and(|seen| seen.info.upstreams().next().is_some()),
                 account: &key.account,

@@ -94,7 +94,7 @@ impl Stream<'_> {
         if let Some(doubt) = self.find_broken_link() {
             return Some(doubt);
         }
-        let mut earlier = facts_of(situation.observed.first.streams.get(key).unwrap_or(seen));
+        let mut earlier = facts_of(situation.seen_first(key).unwrap_or(seen));
         earlier.info = Some(seen.info.clone());
         if let Some((consumer, position)) = earlier.consumers_ahead().next() {
             let harm = Lead::of(position, seen.info.state.last_seq)?.describe();

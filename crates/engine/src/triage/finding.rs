@@ -104,13 +104,12 @@ impl Finding {
         situation: &'a Situation,
         key: &StreamKey,
     ) -> Option<&'a Map<String, Value>> {
-        (self.saved_config.as_ref()).or_else(|| situation.observed.last.streams.get(key)?.config())
+        (self.saved_config.as_ref()).or_else(|| situation.seen(key)?.config())
     }
 
     /// Returns the last sequence that its stream has after the plan, if that is known.
     pub(super) fn end(&self, situation: &Situation, key: &StreamKey) -> Option<u64> {
-        let seen =
-            (situation.observed.last.streams.get(key)).filter(|_| self.case == Case::Healthy);
+        let seen = (situation.seen(key)).filter(|_| self.case == Case::Healthy);
         (self.backup.as_ref().map(|one| one.last_sequence))
             .or(seen.map(|one| one.info.state.last_seq))
     }

@@ -146,7 +146,7 @@ impl Situation {
         key: &StreamKey,
         deadline: Instant,
     ) -> Result<Readable<'_>, Unread> {
-        let info = self.observed.last.streams.get(key).map(|one| &one.info);
+        let info = self.seen(key).map(|one| &one.info);
         let info = info
             .filter(|info| self.call().is_led() && info.is_from_leader() && !self.is_set_back(key));
         let (login, info) = logins

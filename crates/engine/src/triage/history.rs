@@ -78,10 +78,7 @@ impl Stream<'_> {
         if seen.info.mirror.is_some()
             && self
                 .situation
-                .observed
-                .first
-                .streams
-                .get(self.key)
+                .seen_first(self.key)
                 .is_none_or(|one| one.info.state.last_seq < seen.info.state.last_seq)
         {
             return Some(Finding::new(
@@ -94,7 +91,7 @@ impl Stream<'_> {
             .links()
             .mirrored(self.key)
             .filter(|key| !self.situation.has_certain_loss(key));
-        let upstream = upstream.and_then(|key| self.situation.observed.last.streams.get(&key));
+        let upstream = upstream.and_then(|key| self.situation.seen(&key));
         // The backup would put the mirror ahead of an upstream that stays as it is.
         if let Some((backup, upstream)) = self.best_backup().zip(upstream)
             && Link::between(backup.last_sequence, upstream.info.state.last_seq)

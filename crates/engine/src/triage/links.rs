@@ -1,5 +1,7 @@
 //! Turns the verdicts on the links of a mirror or a stream with sources into findings.
 
+use serde_json::Value;
+
 use super::finding::{Finding, Findings};
 use super::options::TriageOptions;
 use super::outage::{Basis, Need};
@@ -9,13 +11,13 @@ use super::stream::Stream;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::reader_of;
 use crate::links::{
-    Comparison, Creation, Lead, Link, Recollection, Stall, Verdict, describe_reset,
-    describe_surplus, is_set_back_by_server, recreation_warning, restart_source,
+    Comparison, Lead, Link, Stall, Verdict, describe_reset, describe_surplus,
+    is_set_back_by_server, recreation_warning, restart_source,
 };
 use lifeboat_archive::model::RetentionPolicy;
 use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{is_mirror, short_hash};
+use lifeboat_archive::offline::is_mirror;
 
 /// The verdict on the link of a copy to one upstream.
 struct JudgedLink<'a> {
@@ -32,25 +34,21 @@ pub(super) fn resolve_saved(
     account: &str,
     name: UpstreamName<'_>,
 ) -> Option<StreamKey> {
-    situation
-        .observed
-        .imports
-        .resolve(account, name)
-        .or_else(|| {
-            let systems = options.backups.as_ref()?.systems.iter().rev();
-            let entries = systems.filter_map(|one| one.record.accounts.get(account));
-            let mut imports = entries.flat_map(|one| &one.imports);
-            let import =
-                imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
-            Some(StreamKey::new(&import.account, name.name))
-        })
+    let imports = &situation.observed.imports;
+    imports.resolve(account, name).or_else(|| {
+        let systems = options.backups.as_ref()?.systems.iter().rev();
+        let entries = systems.filter_map(|one| one.record.accounts.get(account));
+        let mut imports = entries.flat_map(|one| &one.imports);
+        let import = imports.find(|one| name.api == Some(&one.api) && one.stream == name.name)?;
+        Some(StreamKey::new(&import.account, name.name))
+    })
 }
 
 impl<'a> Stream<'a> {
     /// Returns what has to follow the advice to delete this copy.
     fn deletion_warning(self) -> String {
         let retention = |key: &StreamKey| {
-            let seen = self.situation.observed.last.streams.get(key);
+            let seen = self.situation.seen(key);
             seen.map_or(RetentionPolicy::Limits, |seen| {
                 seen.info.settings().retention()
             })
@@ -61,78 +59,40 @@ impl<'a> Stream<'a> {
         recreation_warning(retention(self.key), interest.unwrap_or_default())
     }
 
-    /// Judges each link as it is now.
-    fn judge_links(self) -> Vec<JudgedLink<'a>> {
+    /// Judges the link with this configuration as it is now.
+    fn judge_link(self, config: &'a Value) -> Option<JudgedLink<'a>> {
         let Self { situation, key, .. } = self;
-        let (links, first) = (situation.links(), situation.observed.first.streams.get(key));
-        let sources = first.map_or(&[][..], |seen| seen.info.settings().sources());
-        let progress = situation.positions.get(key).map_or(&[][..], Vec::as_slice);
-        let configs = situation
-            .observed
-            .last
-            .streams
-            .get(key)
-            .into_iter()
-            .flat_map(|seen| seen.info.settings().links());
+        let name = UpstreamName::of(config)?;
+        let upstream = situation.observed.imports.resolve(&key.account, name);
 
-        let judged = configs.filter_map(|config| {
-            let name = UpstreamName::of(config)?;
-            let upstream = situation.observed.imports.resolve(&key.account, name);
-            let mut link = links.link(key, name);
-            if let Some((_, progress)) = sources
-                .iter()
-                .zip(progress)
-                .find(|(source, _)| *source == config)
-            {
-                let recollection = Recollection {
-                    identity: progress.identity.clone(),
-                    silence: None,
-                };
-                link.position = progress.position;
-                if let Some(created) = links
-                    .upstream(key, name)
-                    .and_then(|info| info.created.as_deref())
-                {
-                    let identity = short_hash(created);
-                    let creation = Creation::Past {
-                        identity,
-                        age: None,
-                    };
-                    link.restart =
-                        recollection.restart(&creation, config["opt_start_seq"].as_u64());
-                }
-            }
-            if let Some((forked, fork)) = situation.forks.get(key)
-                && upstream.as_ref() == Some(forked)
-            {
-                link.comparison = Comparison::Parted(*fork);
-            }
-            let verdict = link.judge();
-            Some(JudgedLink {
-                name,
-                upstream,
-                verdict,
-            })
-        });
-        judged.collect()
+        // Logins add what the surveys do not show.
+        let mut link = situation.links().link(key, name);
+        if let Some(progress) = situation.progress_of(key, config) {
+            link.position = progress.position;
+            link.restart = progress.restart(config, situation.links().upstream(key, name));
+        }
+        if let Some((forked, fork)) = situation.forks.get(key)
+            && upstream.as_ref() == Some(forked)
+        {
+            link.comparison = Comparison::Parted(*fork);
+        }
+
+        let verdict = link.judge();
+        Some(JudgedLink {
+            name,
+            upstream,
+            verdict,
+        })
     }
 
     /// Describes the worst that is wrong with its links. A missing import explains silence, and both explain a stall.
     pub(super) fn find_broken_link(self) -> Option<String> {
-        let Self { situation, key, .. } = self;
-        let links = self.judge_links();
+        let configs = self.situation.seen(self.key)?.info.settings().links();
+        let links = Vec::from_iter(configs.filter_map(|config| self.judge_link(config)));
 
         (links.iter().find_map(|link| self.describe_fork(link)))
             .or_else(|| links.iter().find_map(|link| self.describe_lead(link)))
-            .or_else(|| {
-                Some(format!(
-                    "it {}",
-                    situation
-                        .observed
-                        .imports
-                        .find_lacking(&situation.observed.last, key)?
-                ))
-            })
+            .or_else(|| self.describe_lacking_import())
             .or_else(|| self.describe_silence())
             .or_else(|| self.describe_waiting_consumer())
             .or_else(|| links.iter().find_map(|link| self.describe_stall(link)))
@@ -185,6 +145,12 @@ impl<'a> Stream<'a> {
         Some(harm + &self.deletion_warning())
     }
 
+    fn describe_lacking_import(self) -> Option<String> {
+        let observed = &self.situation.observed;
+        let lack = observed.imports.find_lacking(&observed.last, self.key)?;
+        Some(format!("it {lack}"))
+    }
+
     fn describe_silence(self) -> Option<String> {
         let upstream = self.situation.links().find_silent(self.key)?;
         Some(format!(
@@ -225,14 +191,7 @@ impl<'a> Stream<'a> {
         };
         Some(format!(
             "it stays at sequence {} of {} of {}; {remedy}",
-            situation
-                .observed
-                .last
-                .streams
-                .get(key)?
-                .info
-                .state
-                .last_seq,
+            situation.seen(key)?.info.state.last_seq,
             situation.links().upstream(key, link.name)?.state.last_seq,
             situation.label(link.upstream.as_ref()?)
         ))
@@ -324,7 +283,7 @@ impl<'a> Stream<'a> {
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.
     pub(super) fn judge_mirror(self, findings: &Findings) -> Option<Finding> {
         let Self { situation, key, .. } = self;
-        let mirror = (situation.observed.first.streams.get(key))
+        let mirror = (situation.seen_first(key))
             .filter(|_| matches!(findings[key].case, Healthy | Repairing | Blocked))?;
         let upstream = self.situation.links().mirrored(self.key)?;
         let end = self.end_after_catching_up(&upstream, findings)?;

@@ -254,15 +254,10 @@ impl Situation {
                 self.open_checks
                     .skip_check(format!("account {name} is dismissed"));
                 self.expired.remove(id);
-                self.observed.health.unknown_accounts.remove(id);
-                self.observed
-                    .health
-                    .streams
-                    .retain(|key, _| key.account != *id);
-                self.observed
-                    .last
-                    .streams
-                    .retain(|key, _| key.account != *id);
+                let Observation { health, last, .. } = &mut self.observed;
+                health.unknown_accounts.remove(id);
+                health.streams.retain(|key, _| key.account != *id);
+                last.streams.retain(|key, _| key.account != *id);
             }
         }
     }

@@ -256,7 +256,7 @@ impl Draft<'_> {
     fn republish(&mut self, keys: &[StreamKey]) {
         let mut replaced = Vec::from_iter(keys);
         replaced.retain(|key| {
-            let seen = self.situation.observed.last.streams.get(key);
+            let seen = self.situation.seen(key);
             seen.zip(self.findings[*key].evidence.as_ref())
                 .is_some_and(|(one, backup)| {
                     one.info.state.messages > 0

@@ -82,9 +82,9 @@ impl Situation {
         copy: &StreamKey,
         backups: &SystemBackups,
     ) -> Option<StayingUpstream> {
-        let info = &self.observed.last.streams.get(upstream)?.info;
+        let info = &self.seen(upstream)?.info;
         let (saved, _) = backups.recent(copy).next()?;
-        let is_in_order = self.observed.last.streams.get(copy).is_some_and(|own| {
+        let is_in_order = self.seen(copy).is_some_and(|own| {
             let reached = own.info.state.reached_sequence();
             let lead = Link::between(reached, info.state.last_seq).judge().lead();
             let is_ahead = own.info.mirror.is_some() && lead.is_some();

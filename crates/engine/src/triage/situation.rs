@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
 
+use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Difference, Obstacle, Severity, Unchecked, compare_replicas};
-use crate::copies::StreamKey;
-use crate::jetstream::{Connection, ConsumerInfo};
-use crate::links::{Fork, Position, SurveyedLinks};
+use crate::copies::{StreamKey, short_hash};
+use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::links::{Creation, Fork, Position, Recollection, Restart, SurveyedLinks};
 use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
 use lifeboat_archive::model::parse_time_ns;
 
@@ -55,6 +56,24 @@ pub(super) struct SourceProgress {
     pub(super) position: Position,
     /// The creation of the upstream that its last message is from.
     pub(super) identity: Option<String>,
+}
+
+impl SourceProgress {
+    /// `source` is the configuration of the source.
+    pub(super) fn restart(&self, source: &Value, upstream: Option<&StreamInfo>) -> Restart {
+        let Some(created) = upstream.and_then(|info| info.created.as_deref()) else {
+            return Restart::No;
+        };
+        let creation = Creation::Past {
+            identity: short_hash(created),
+            age: None,
+        };
+        let recollection = Recollection {
+            identity: self.identity.clone(),
+            silence: None,
+        };
+        recollection.restart(&creation, source["opt_start_seq"].as_u64())
+    }
 }
 
 #[derive(Default)]
@@ -124,6 +143,22 @@ pub(super) fn lacks_meta_quorum(call: &RollCall, empty_servers: usize) -> bool {
 impl Situation {
     pub(super) fn call(&self) -> &RollCall {
         &self.observed.last.roll_call
+    }
+
+    /// Returns a stream as the last survey has it.
+    pub(super) fn seen(&self, key: &StreamKey) -> Option<&SeenStream> {
+        self.observed.last.streams.get(key)
+    }
+
+    pub(super) fn seen_first(&self, key: &StreamKey) -> Option<&SeenStream> {
+        self.observed.first.streams.get(key)
+    }
+
+    /// Returns how far a stream has copied the source with this configuration, if a login has read that.
+    pub(super) fn progress_of(&self, key: &StreamKey, source: &Value) -> Option<&SourceProgress> {
+        let sources = self.seen_first(key)?.info.settings().sources();
+        let index = sources.iter().position(|other| other == source)?;
+        self.positions.get(key)?.get(index)
     }
 
     pub(super) fn differences<'a>(
@@ -202,10 +237,7 @@ impl Situation {
     /// Returns the consumers that can be moved back, each with its saved ack floor. A queue would drop jobs.
     pub(super) fn lost_positions(&self, key: &StreamKey) -> Vec<(&ConsumerInfo, u64)> {
         let seen = self
-            .observed
-            .last
-            .streams
-            .get(key)
+            .seen(key)
             .filter(|seen| !seen.info.settings().is_queue());
         let absences = self.absences.get(key).into_iter().flatten();
         let positions = absences.filter_map(|absence| {

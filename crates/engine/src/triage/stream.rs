@@ -181,7 +181,7 @@ impl<'a> Stream<'a> {
             .baseline_of(backup)
             .and_then(Baseline::topology)
             .cloned();
-        let seen = self.situation.observed.last.streams.get(self.key);
+        let seen = self.situation.seen(self.key);
         let basis = match seen.is_none_or(|seen| seen.info.state.messages == 0) {
             true => Basis::Fact,
             false => Basis::Suspicion,

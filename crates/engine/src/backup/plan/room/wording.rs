@@ -50,7 +50,7 @@ pub(super) fn describe_excess(excess: &Excess) -> String {
         Resource::Stored(storage) => (format!("bytes of {storage} storage"), ""),
         Resource::Reserved(storage) if excess.tier.is_none() => (
             format!("reserved bytes of {storage} storage"),
-            ", because max_bytes counts for each replica; raise the limit of the account, or use a smaller --set max_bytes=SIZE",
+            "; max_bytes counts for each replica, so raise the limit of the account, or use a smaller --set max_bytes=SIZE",
         ),
         Resource::Reserved(storage) => (format!("reserved bytes of {storage} storage"), ""),
     };

@@ -18,12 +18,12 @@ use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::surviving_upstreams::find_misfits;
 use crate::backup::save::preflight::fetch_info;
 use crate::copies::UpstreamName;
-use crate::links::{self, Extent, Handover, find_next_copied};
+use crate::links::{Extent, Handover, Lead, Link, find_next_copied};
 use lifeboat_archive::model::copy_configs;
 use lifeboat_archive::offline::{Manifest, is_mirror};
 
 /// A stream that copies another one.
-struct Link {
+struct SavedLink {
     copy: Selected,
     upstream: Selected,
     /// How the messages of the copy name the upstream.
@@ -62,7 +62,7 @@ impl JointRun<'_, '_> {
 
     /// Compares a copy with its upstream as a restore would, if an earlier run has saved only one of them. The upstream can
     /// have begun again in between.
-    async fn compare_runs(&mut self, link: &Link) -> Result<()> {
+    async fn compare_runs(&mut self, link: &SavedLink) -> Result<()> {
         let both = [&link.copy, &link.upstream];
         let is_kept = both.map(|(index, name)| self.runs[*index].summary.kept.contains(name));
         if is_kept[0] == is_kept[1] || self.manifests(link).is_none() {
@@ -89,7 +89,7 @@ impl JointRun<'_, '_> {
     }
 
     /// Returns the links between the selected streams. Those of a copy come before those of its upstream.
-    fn links(&self) -> Vec<Link> {
+    fn links(&self) -> Vec<SavedLink> {
         let mut links = Vec::new();
         for copy in self.groups.iter().flatten() {
             let run = &self.runs[copy.0];
@@ -103,7 +103,7 @@ impl JointRun<'_, '_> {
                 ))
             });
             links.extend(BTreeSet::from_iter(upstreams).into_iter().map(
-                |(header_key, upstream)| Link {
+                |(header_key, upstream)| SavedLink {
                     copy: copy.clone(),
                     upstream: upstream.clone(),
                     header_key,
@@ -114,7 +114,7 @@ impl JointRun<'_, '_> {
         links
     }
 
-    fn report_failure(&mut self, link: &Link, error: &BackupError) {
+    fn report_failure(&mut self, link: &SavedLink, error: &BackupError) {
         let (copy, upstream) = (self.label(&link.copy), self.label(&link.upstream));
         if !error.is_stream_not_found() {
             self.runs[link.copy.0].report(format!(
@@ -123,12 +123,12 @@ impl JointRun<'_, '_> {
         }
     }
 
-    fn manifests(&self, link: &Link) -> Option<(Manifest, Manifest)> {
+    fn manifests(&self, link: &SavedLink) -> Option<(Manifest, Manifest)> {
         self.manifest(&link.copy).zip(self.manifest(&link.upstream))
     }
 
     /// Whether a copy has received a message since its backup that the later backup of its upstream may lack.
-    async fn has_gap(&self, link: &Link) -> Result<bool> {
+    async fn has_gap(&self, link: &SavedLink) -> Result<bool> {
         let start = self.start_of(&link.upstream);
         let (Some((copy, upstream)), Some(start)) = (self.manifests(link), start) else {
             return Ok(false);
@@ -163,7 +163,7 @@ impl JointRun<'_, '_> {
     }
 
     /// Gives a copy the messages that its upstream may lack. Returns whether it has changed.
-    async fn close_gap(&mut self, link: &Link) -> Result<bool> {
+    async fn close_gap(&mut self, link: &SavedLink) -> Result<bool> {
         if !self.has_gap(link).await? {
             return Ok(false);
         }
@@ -191,7 +191,7 @@ impl JointRun<'_, '_> {
     }
 
     /// Marks all sequences that a copy can have as used in the backup of its upstream. Returns whether that changed it.
-    async fn extend_upstream(&mut self, link: &Link, is_moved: bool) -> Result<bool> {
+    async fn extend_upstream(&mut self, link: &SavedLink, is_moved: bool) -> Result<bool> {
         let Some((copy, upstream)) = self.manifests(link) else {
             return Ok(false);
         };
@@ -207,8 +207,8 @@ impl JointRun<'_, '_> {
             false if !self.may_change(&link.copy) => return Ok(false),
             false => (fetch_info(self.runs[*index].connection, name).await?.state).last_seq,
         };
-        let saved = links::Link::between(last, upstream.last_sequence).judge();
-        let Some(ahead) = saved.lead().map(links::Lead::messages) else {
+        let saved = Link::between(last, upstream.last_sequence).judge();
+        let Some(ahead) = saved.lead().map(Lead::messages) else {
             return Ok(false);
         };
         let (run, copy) = (&mut self.runs[*index], &link.copy.1);
@@ -232,7 +232,7 @@ impl JointRun<'_, '_> {
             },
             false => last,
         };
-        if let Some(lead) = links::Link::between(last, end).judge().lead() {
+        if let Some(lead) = Link::between(last, end).judge().lead() {
             run.report(format!(
                 "mirror {copy} is ahead of its upstream {name}, so {}, also after a restore; run `lifeboat triage`",
                 lead.describe()
