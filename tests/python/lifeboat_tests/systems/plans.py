@@ -57,7 +57,7 @@ async def account_is_blamed_for_reservations_that_its_servers_reject(
     path: Path,
 ) -> None:
     config = {"num_replicas": 3, "max_bytes": 20 << 20}
-    # 2.12.8 counts the replicas of a new stream once.
+    # 2.12.8 counts a new stream once, but for each replica when it is edited.
     for version, admitted in (("2.12.8", "AB"), ("2.15.1", "A")):
         async with Servers(path / version, nodes=3, version=version) as servers:
             accounts = {name: servers.account_config(name) for name in servers.keys}
@@ -70,16 +70,16 @@ async def account_is_blamed_for_reservations_that_its_servers_reject(
                 body = {"name": name, **config}
                 response = await billing.request(f"$JS.API.STREAM.CREATE.{name}", body)
                 assert ("error" not in response) == (name in admitted), response
+            if admitted == "AB":
+                response = await billing.request("$JS.API.STREAM.UPDATE.B", body)
+                assert "error" in response, response
             for name in admitted:
                 await billing.api(f"STREAM.DELETE.{name}")
 
             await servers.expect(0, "backup account b --context shop")
             restore = "restore account b --context billing"
-            if admitted == "AB":
-                await servers.expect(0, f"{restore} --dry-run")
-            else:
-                result = await servers.expect(15, restore, "the account allows")
-                assert "max_file_store" not in result.stderr, result
+            result = await servers.expect(15, restore, "the account allows")
+            assert "max_file_store" not in result.stderr, result
 
 
 async def full_account_is_not_healthy(path: Path) -> None:

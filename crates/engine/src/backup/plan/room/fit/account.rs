@@ -37,22 +37,25 @@ pub(crate) struct Excess {
 }
 
 /// How servers count reservations in an account without tiers.
+///
+/// Servers before 2.12.9 count a stream once while they create it, but for each replica in every later edit. A restore edits
+/// its stream, so that stream would stay without its subjects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Counting {
-    EachReplica,
-    /// The stream that is created counts once. Up to 2.12.4, the others count with the replicas of that stream. The result
-    /// then depends on the order, so this is the least that any order needs.
-    Lenient,
+    OwnReplicas,
+    /// All streams count with the replicas of the stream that is checked.
+    CheckedReplicas,
 }
 
 impl Counting {
     pub(super) fn of(version: Option<&Version>) -> Self {
-        let is_exact = |version: &Version| {
-            *version >= Version::new(2, 12, 9) && *version != Version::new(2, 14, 0)
+        let is_older = |version: &Version| match version.minor {
+            11 => *version < Version::new(2, 11, 15),
+            _ => *version < Version::new(2, 12, 5),
         };
-        match version.is_some_and(is_exact) {
-            true => Self::EachReplica,
-            false => Self::Lenient,
+        match version.is_some_and(is_older) {
+            true => Self::CheckedReplicas,
+            false => Self::OwnReplicas,
         }
     }
 }
@@ -242,18 +245,15 @@ impl Tier<'_> {
         counting: Counting,
     ) -> Option<Excess> {
         let streams = demands.iter().map(|demand| demand.footprint);
-        let mut uncounted = 0;
-        if counting == Counting::Lenient {
+        if counting == Counting::CheckedReplicas {
+            // The result depends on the order. No order needs less than this.
             self.most_copies = streams.clone().map(|stream| stream.replicas).min()?;
-            let further_replicas =
-                |stream: Footprint| self.reservation_of(stream).saturating_sub(stream.reserved);
-            uncounted = streams.clone().map(further_replicas).max()?;
         }
 
         let replaced = demands.iter().filter_map(|demand| demand.predecessor());
         let freed = sum(replaced.map(|replaced| self.reservation_of(replaced.footprint)));
         let needed = sum(streams.map(|stream| self.reservation_of(stream)));
-        let added = needed.saturating_sub(freed).saturating_sub(uncounted);
+        let added = needed.saturating_sub(freed);
         self.excess(
             Resource::Reserved(storage),
             self.limit(storage)?,

@@ -95,12 +95,14 @@ pub(crate) fn find_account_excesses(
 ) -> Probed<Vec<Excess>> {
     let exact = capacity
         .account
-        .find_excesses(demands, Counting::EachReplica);
-    let lenient = capacity.account.find_excesses(demands, Counting::Lenient);
+        .find_excesses(demands, Counting::OwnReplicas);
+    let lenient = capacity
+        .account
+        .find_excesses(demands, Counting::CheckedReplicas);
 
     // The servers are asked for their version only if that matters.
     let is_exact = exact == lenient
-        || Counting::of(capacity.servers(None)?.oldest.as_ref()) == Counting::EachReplica;
+        || Counting::of(capacity.servers(None)?.oldest.as_ref()) == Counting::OwnReplicas;
     Ok(if is_exact { exact } else { lenient })
 }
 

@@ -42,32 +42,46 @@ fn a_reservation_counts_for_each_replica() {
 }
 
 #[test]
-fn older_servers_count_the_last_stream_once() {
-    let demands = [new(stream(3, 20, 0)), new(stream(3, 10, 0))];
-    for (minor, patch, is_exact) in [(12, 8, false), (12, 9, true), (14, 0, false), (14, 1, true)] {
-        let found = excesses(&cluster(50).on(minor, patch), &demands);
-        assert_eq!(!found.is_empty(), is_exact, "2.{minor}.{patch}");
-    }
-    let too_small = cluster(49).on(12, 8);
-    assert_eq!(
-        excesses(&too_small, &demands),
-        [(Resource::Reserved(File), 0, 50)]
-    );
+fn older_servers_count_the_others_with_the_replicas_of_a_new_stream() {
+    let (single, replicated) = ([new(stream(1, 20, 0))], [new(stream(3, 20, 0))]);
+    let target = cluster(100).having(stream(3, 30, 0));
 
-    // Up to 2.12.4, a stream with one replica sees the others with one too.
-    let mixed = cluster(50).on(10, 29).having(stream(3, 30, 0));
-    assert_eq!(excesses(&mixed, &[new(stream(1, 20, 0))]), []);
+    for (minor, patch, is_older) in [
+        (10, 29, true),
+        (11, 14, true),
+        (11, 15, false),
+        (12, 4, true),
+        (12, 5, false),
+    ] {
+        let target = target.clone().on(minor, patch);
+        assert_eq!(
+            excesses(&target, &single).is_empty(),
+            is_older,
+            "2.{minor}.{patch}"
+        );
+        assert_eq!(
+            excesses(&target, &replicated),
+            [(Resource::Reserved(File), 90, 60)]
+        );
+    }
+
+    let unknown = Target {
+        version: None,
+        ..target
+    };
+    assert_eq!(excesses(&unknown, &single).len(), 1);
 }
 
 #[test]
 fn the_version_is_asked_for_only_if_it_matters() {
-    let demand = new(stream(3, 20, 0));
+    let demand = new(stream(1, 20, 0));
     let probes = |limit| {
-        cluster(limit)
+        let target = cluster(limit).having(stream(3, 30, 0));
+        target
             .trace(|capacity| find_account_excesses(capacity, &[&demand]))
             .1
     };
-    assert_eq!((probes(60).len(), probes(59).len()), (0, 1));
+    assert_eq!((probes(110).len(), probes(109).len()), (0, 1));
 }
 
 #[test]
