@@ -337,6 +337,10 @@ cases! {
     #[ignore = "slow"]
     copies_far_ahead_of_their_consumers_follow_again,
     #[ignore = "slow"]
+    running_source_gets_all_new_jobs_of_a_restored_queue,
+    #[ignore = "slow"]
+    running_copies_that_must_connect_again_are_named,
+    #[ignore = "slow"]
     restored_queues_are_healthy_only_if_their_jobs_are_done,
     #[ignore = "slow"]
     replicated_queue_that_ends_with_a_gap_is_known_as_restored,

@@ -49,6 +49,14 @@ pub(crate) fn receives_all(config: &Map<String, Value>) -> bool {
         && (config.get("deliver_policy")).is_none_or(|policy| policy == "all")
 }
 
+/// Whether a server has created a consumer for a source, and sets its deliver subject whenever that connects.
+pub(crate) fn serves_source(config: &Map<String, Value>) -> bool {
+    config.get("sourcing") == Some(&Value::Bool(true))
+        && config
+            .get("metadata")
+            .is_some_and(|metadata| metadata["_nats.src.stream"].is_string())
+}
+
 /// Returns the stream for which a server has created a consumer, and the account of that.
 pub(crate) fn reader_of(config: &Map<String, Value>) -> Option<(&str, Option<&str>)> {
     let metadata = config.get("metadata")?;

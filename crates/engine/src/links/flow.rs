@@ -9,9 +9,12 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::judge::{Flow, Stall};
+use super::judge::{Flow, Gap, Stall};
 use crate::copies::{STARTS, UpstreamName};
-use crate::jetstream::{ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, reader_of};
+use crate::jetstream::{
+    ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, is_lasting, reader_of, receives_all,
+};
+use lifeboat_archive::Consumer;
 
 /// Upstreams send a heartbeat every second.
 const DOUBTFUL_SILENCE: Duration = Duration::from_secs(20);
@@ -124,8 +127,36 @@ impl Reader {
     }
 }
 
+/// An upstream that is restored while its copy runs.
+pub(crate) struct RestoredUpstream<'a> {
+    pub(crate) is_interest: bool,
+    pub(crate) consumers: &'a [Consumer],
+}
+
+impl RestoredUpstream<'_> {
+    /// Predicts the flow until the copy connects again. `link` is the configuration of its mirror or source.
+    pub(crate) fn flow_to(&self, copy: &Reader, link: &Value, is_mirror: bool) -> Flow {
+        let keeps_messages = |consumer: &Consumer| {
+            let config = &consumer.config;
+            let is_unused = consumer.state.delivered.consumer == 0
+                && is_lasting(config)
+                && receives_all(config);
+            copy.uses(config) || is_unused
+        };
+
+        match link["consumer"].is_object() {
+            true if !is_mirror => Flow::Interrupted(Gap::OwnConsumer),
+            false if self.is_interest && !self.consumers.iter().any(keeps_messages) => {
+                Flow::Interrupted(Gap::NoConsumer)
+            }
+            true | false => Flow::Free,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use lifeboat_archive::ConsumerState;
     use serde_json::json;
 
     use super::*;
@@ -220,6 +251,59 @@ mod tests {
         for other in [consumer(0, 9, 1), consumer(0, 10, 0), ordinary, unlimited] {
             assert!(!is_waiting([&other, &other]), "{other:?}");
         }
+    }
+
+    #[test]
+    fn a_restored_upstream_needs_a_consumer_that_keeps_messages_for_its_copy() {
+        let saved = |config: Value, deliveries| {
+            let mut state = ConsumerState::default();
+            state.delivered.consumer = deliveries;
+            let config = config.as_object().unwrap().clone();
+            Consumer {
+                name: String::from("c"),
+                config,
+                created: None,
+                state,
+            }
+        };
+        let copy = Reader {
+            account: None,
+            stream: String::from("ALL"),
+            position: 1,
+        };
+        let flow = |is_interest, consumer, link: Value, is_mirror| {
+            let consumers = &[consumer];
+            RestoredUpstream {
+                is_interest,
+                consumers,
+            }
+            .flow_to(&copy, &link, is_mirror)
+        };
+        let (durable, own) = (
+            || json!({ "durable_name": "c" }),
+            || json!({ "consumer": {} }),
+        );
+        let serving = json!({ "metadata": { "_nats.src.stream": "ALL" } });
+        let filtered = json!({ "durable_name": "c", "filter_subject": "a" });
+
+        assert_eq!(
+            flow(false, saved(durable(), 1), json!({}), false),
+            Flow::Free
+        );
+        for consumer in [saved(durable(), 0), saved(serving, 1)] {
+            assert_eq!(flow(true, consumer, json!({}), false), Flow::Free);
+        }
+        for consumer in [saved(durable(), 1), saved(json!({}), 0), saved(filtered, 0)] {
+            assert_eq!(
+                flow(true, consumer, json!({}), true),
+                Flow::Interrupted(Gap::NoConsumer)
+            );
+        }
+        assert_eq!(flow(true, saved(durable(), 1), own(), true), Flow::Free);
+        assert_eq!(
+            flow(false, saved(durable(), 1), own(), false),
+            Flow::Interrupted(Gap::OwnConsumer)
+        );
     }
 
     #[test]

@@ -69,6 +69,7 @@ pub(crate) enum Flow {
     /// It does, or nothing waits, or it was not watched.
     Free,
     Stopped(Stall),
+    Interrupted(Gap),
     /// The upstream is a queue whose consumers could not be listed.
     Unknown,
 }
@@ -84,6 +85,8 @@ pub(crate) enum Verdict {
     /// A server has set the mirror back, and it counts this many more messages than it has.
     SetBack(u64),
     Stalled(Stall),
+    /// The copy loses new messages until it connects to its upstream again.
+    Drops(Gap),
     Unknown(Doubt),
 }
 
@@ -122,6 +125,15 @@ pub(crate) enum Stall {
     Mirror,
     /// This consumer of a queue is too far behind the copy that it serves, which needs the sequence `next`.
     Consumer { name: String, next: u64 },
+}
+
+/// Why a copy that has stayed connected loses messages of a restored upstream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Gap {
+    /// The upstream is an interest stream without a consumer for the copy, as servers before 2.14 save none.
+    NoConsumer,
+    /// The source names a consumer of its own. That counts its deliveries anew, and the source discards as many as it had.
+    OwnConsumer,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -177,6 +189,7 @@ impl Verdict {
             | Self::Parted(_)
             | Self::SetBack(_)
             | Self::Stalled(_)
+            | Self::Drops(_)
             | Self::Unknown(_) => None,
         }
     }
@@ -215,6 +228,8 @@ impl Link<'_> {
             Verdict::Skips(lead)
         } else if let Some(stall) = self.find_stall() {
             Verdict::Stalled(stall.clone())
+        } else if let Flow::Interrupted(gap) = self.flow {
+            Verdict::Drops(gap)
         } else {
             self.find_doubt().map_or(Verdict::Follows, Verdict::Unknown)
         }
@@ -282,7 +297,7 @@ impl Link<'_> {
                 (self.known_position()? < self.end()?).then_some(stall)
             }
             Flow::Stopped(stall) => Some(stall),
-            Flow::Free | Flow::Unknown => None,
+            Flow::Free | Flow::Interrupted(_) | Flow::Unknown => None,
         }
     }
 
@@ -446,6 +461,16 @@ mod tests {
         assert_eq!(stopped(unread(), &mirror), Unknown(Doubt::UnreadUpstream));
         assert_eq!(stopped(unread(), &source), Stalled(source.clone()));
         assert_eq!(stopped(link(At(500)), &source), skips(500));
+    }
+
+    #[test]
+    fn a_gap_counts_unless_the_copy_is_ahead() {
+        let interrupted = |position| Link {
+            flow: Flow::Interrupted(Gap::NoConsumer),
+            ..link(At(position))
+        };
+        assert_eq!(interrupted(400).judge(), Verdict::Drops(Gap::NoConsumer));
+        assert_eq!(interrupted(500).judge(), skips(500));
     }
 
     #[test]

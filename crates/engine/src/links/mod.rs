@@ -19,7 +19,7 @@ mod surplus;
 mod surveyed;
 mod wording;
 
-pub(crate) use flow::{Contact, Reader, find_stall};
+pub(crate) use flow::{Contact, Reader, RestoredUpstream, find_stall};
 pub(crate) use forks::{Depth, ForkSearch, Readable};
 pub(crate) use handover::{Extent, Handover};
 pub(crate) use judge::{

@@ -1,6 +1,6 @@
 //! Words the harms of links, and their remedies. Each command adds the circumstances.
 
-use super::judge::{Fork, Lead, Repeats};
+use super::judge::{Fork, Gap, Lead, Repeats};
 use lifeboat_archive::model::continuity::CopyDoubt;
 use lifeboat_archive::model::{RetentionPolicy, count};
 
@@ -29,6 +29,23 @@ impl Repeats {
              If it is too late for that, back up that stream, delete it and create it again",
             count(self.messages, "message")
         )
+    }
+}
+
+impl Gap {
+    /// Describes the harm to the copy with this label, from the view of its upstream.
+    pub(crate) fn describe(self, copy: &str) -> String {
+        match self {
+            Self::NoConsumer => format!(
+                "it is an interest stream, and keeps no messages for stream {copy} until that connects again, which can take two \
+                 minutes; start the publishers only when the state of {copy} shows a contact after the restore, or first create a \
+                 durable consumer that no client uses"
+            ),
+            Self::OwnConsumer => format!(
+                "stream {copy} sources it through a consumer of its own, and can discard new messages until it connects again; \
+                 before clients publish, remove that source in one update and add it in the next"
+            ),
+        }
     }
 }
 

@@ -27,6 +27,72 @@ async def wait_end(client: Plain, stream: str, count: int) -> None:
     await until(probe)
 
 
+async def restore_under_source(servers: Servers, code: int, *texts: str) -> list[str]:
+    """Loses and restores JOBS after ARCHIVE has taken 30 jobs. Returns those."""
+    shop = await servers.login("shop")
+    jobs = await shop.publish("JOBS", 30)
+    await shop.wait_for("ARCHIVE", jobs)
+    await wait_drained(shop, "JOBS")
+    await servers.expect(0, "backup stream JOBS b --context shop")
+    await shop.api("STREAM.DELETE.JOBS")
+    await servers.expect(code, "restore stream b --context shop", *texts)
+    return jobs
+
+
+async def wait_drained(client: Plain, stream: str) -> None:
+    async def probe() -> None:
+        state = (await client.api(f"STREAM.INFO.{stream}"))["state"]
+        assert state["messages"] == 0, state
+
+    await until(probe)
+
+
+async def running_source_gets_all_new_jobs_of_a_restored_queue(path: Path) -> None:
+    for version in ("2.14.6", "2.15.1"):
+        async with Servers(
+            path / version, accounts=("shop",), version=version
+        ) as servers:
+            await servers.start()
+            shop = await servers.login("shop")
+            await shop.create("JOBS", retention="workqueue")
+            await shop.create("ARCHIVE", sources=[{"name": "JOBS"}])
+            jobs = await restore_under_source(servers, 0)
+            await shop.wait_for("ARCHIVE", jobs + await shop.publish("JOBS", 50))
+
+
+async def running_copies_that_must_connect_again_are_named(path: Path) -> None:
+    async with Servers(path / "own", accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop, own = await servers.login("shop"), {"deliver_subject": "to.archive"}
+        await shop.create("JOBS", retention="workqueue")
+        config = {"durable_name": "c", "ack_policy": "flow_control", **own}
+        await shop.api(
+            "CONSUMER.CREATE.JOBS.c", {"stream_name": "JOBS", "config": config}
+        )
+        source = {"name": "JOBS", "consumer": {"name": "c", **own}}
+        await shop.create("ARCHIVE", sources=[source])
+        jobs = await restore_under_source(servers, 12, "through a consumer of its own")
+        config = (await shop.api("STREAM.INFO.ARCHIVE"))["config"]
+        for sources in ([], [source]):
+            await shop.api("STREAM.UPDATE.ARCHIVE", {**config, "sources": sources})
+        await shop.wait_for("ARCHIVE", jobs + await shop.publish("JOBS", 50))
+
+    async with Servers(path / "old", accounts=("shop",), version="2.12.8") as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("JOBS", retention="interest")
+        await shop.create("ARCHIVE", sources=[{"name": "JOBS"}])
+
+        async def is_connected() -> None:
+            info = await shop.api("STREAM.INFO.ARCHIVE")
+            assert info["sources"][0]["active"] >= 0, info
+
+        await until(is_connected)
+        jobs = await restore_under_source(servers, 12, "keeps no messages for stream")
+        await shop.add_consumer("JOBS", "unused")
+        await shop.wait_for("ARCHIVE", jobs + await shop.publish("JOBS", 50))
+
+
 async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
     """The queues are saved with a backlog, and their copies after they have taken it."""
     copies: dict[str, Json] = {

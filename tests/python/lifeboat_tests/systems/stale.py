@@ -133,7 +133,9 @@ async def source_that_takes_no_messages_is_not_healthy(path: Path) -> None:
         result = (await servers.run(TRIAGE)).expect(11, "it takes no messages").json
         assert cases_of(result)["shop/FREE"] == "healthy", result
         for login in ("--sys-context sys", "--context shop"):
-            await servers.expect(10, f"audit {login}", "no answer: ", "whether FULL gets all messages")
+            await servers.expect(
+                10, f"audit {login}", "no answer: ", "whether FULL gets all messages"
+            )
 
 
 async def accounts_without_backups_are_named(path: Path) -> None:

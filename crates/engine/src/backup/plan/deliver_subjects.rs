@@ -26,6 +26,11 @@ fn reserved_subject(consumer: &Consumer) -> Option<&str> {
     subject.starts_with(RESERVED_PREFIX).then_some(subject)
 }
 
+/// Returns a deliver subject to which no client subscribes.
+pub(super) fn unused_subject(stream: &str, consumer: &str) -> String {
+    format!("_lifeboat.undelivered.{stream}.{consumer}")
+}
+
 impl RestorePlan {
     pub(super) async fn replace_reserved_deliver_subjects(&mut self, target: &TargetAccount) {
         if self.consumers.iter().find_map(reserved_subject).is_none() {
@@ -38,7 +43,7 @@ impl RestorePlan {
             let Some(subject) = reserved_subject(consumer) else {
                 continue;
             };
-            let unused = format!("_lifeboat.undelivered.{}.{}", self.stream, consumer.name);
+            let unused = unused_subject(&self.stream, &consumer.name);
             self.missing.push(format!(
                 "consumer {} delivers to {unused}, because nats-server {server} can reject {subject}; give it a \
                  {FIELD} outside {RESERVED_PREFIX}>",

@@ -160,7 +160,7 @@ impl KeptLink<'_> {
                 "stream {label} sources {name}, and its position is unknown: if it has copied sequences after {end}, it will skip \
                  as many new messages; check that the next message of {name} arrives"
             ),
-            Verdict::Stalled(_) | Verdict::Unknown(_) => format!(
+            Verdict::Stalled(_) | Verdict::Drops(_) | Verdict::Unknown(_) => format!(
                 "it is unknown whether stream {label} has the messages of its upstream {name}; that needs the logins of both \
                  accounts, with STREAM.MSG.GET, and a leader for each stream"
             ),

@@ -149,6 +149,7 @@ pub(super) async fn finish_stream_plan(
         plan.check_servers(target).await;
         plan.check_api_level(target, backup);
         plan.replace_reserved_deliver_subjects(target).await;
+        plan.detach_sources();
         plan.note_forgotten_ids(target, backup).await?;
     }
     if plan.action == Action::Replace {

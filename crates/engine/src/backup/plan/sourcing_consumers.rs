@@ -1,6 +1,10 @@
-//! Moves the consumer through which a copy reads a restored queue, so that the copy does not stall.
+//! Adapts the consumers through which copies read a restored queue, so that the copies neither stall nor discard messages.
 
+use serde_json::Value;
+
+use super::deliver_subjects::unused_subject;
 use super::restore_plan::RestorePlan;
+use crate::jetstream::serves_source;
 use crate::links::{Reader, describe_lagging_consumer};
 
 impl RestorePlan {
@@ -10,6 +14,29 @@ impl RestorePlan {
             account,
             stream: self.stream.clone(),
             position,
+        }
+    }
+
+    /// Makes each source connect again, as it would after its own restart. Its consumer keeps the messages until then.
+    ///
+    /// A source that has stayed up counts the deliveries of its consumer. If it has had 30, and the restored consumer counts
+    /// from 1, the source discards 30 new messages and then acknowledges them (measured on 2.15.1). The source can be in a domain
+    /// that the plan does not see, so all such consumers get a subject without a subscriber.
+    pub(super) fn detach_sources(&mut self) {
+        let mut has_changed = false;
+        for consumer in self
+            .consumers
+            .iter_mut()
+            .filter(|consumer| serves_source(&consumer.config))
+        {
+            let unused = Value::from(unused_subject(&self.stream, &consumer.name));
+            consumer
+                .config
+                .insert(String::from("deliver_subject"), unused);
+            has_changed = true;
+        }
+        if has_changed {
+            self.rewrite_for_consumers();
         }
     }
 

@@ -21,8 +21,8 @@ use super::upstream_history::is_copy_of;
 use crate::copies::short_hash;
 use crate::links::{
     CHECK_TIMEOUT, Comparison, Copied, Creation, Doubt, Lead, Link, RECREATE_MIRROR, Reader,
-    Recollection, Restart, RunningCopy, SearchBudget, Upstream, Verdict, recreation_warning,
-    restart_source,
+    Recollection, Restart, RestoredUpstream, RunningCopy, SearchBudget, Upstream, Verdict,
+    recreation_warning, restart_source,
 };
 use lifeboat_archive::model::continuity::LastCopied;
 
@@ -123,17 +123,28 @@ impl RestorePlan {
 
 impl Survivor<'_> {
     pub(crate) async fn check(&self, budget: &SearchBudget) -> Survival {
-        let link = match self.copy.is_mirror() {
+        let mut link = match self.copy.is_mirror() {
             true => self.read_mirror(budget).await,
             false => self.read_source(budget).await,
         };
+        let reader = self.copy.reader_at(link.known_position().unwrap_or(0));
+        if self.plan.sends_messages() {
+            let upstream = RestoredUpstream {
+                is_interest: self.plan.settings().is_interest(),
+                consumers: &self.plan.consumers,
+            };
+            link.flow = upstream.flow_to(&reader, self.copy.config, self.copy.is_mirror());
+        }
 
-        match self.describe(&link.judge()) {
+        let verdict = link.judge();
+        match self.describe(&verdict) {
+            None => Survival::Follows(reader),
+            // Its remedy creates no stream again.
+            Some(harm) if matches!(verdict, Verdict::Drops(_)) => Survival::Harmed(harm),
             Some(harm) => {
                 let own = self.copy.info.settings().retention();
                 Survival::Harmed(harm + &recreation_warning(own, self.plan.settings().retention()))
             }
-            None => Survival::Follows(self.copy.reader_at(link.known_position().unwrap_or(0))),
         }
     }
 
@@ -235,6 +246,7 @@ impl Survivor<'_> {
                 restart_source(*end)
             ),
             Verdict::Repeats(repeats) => repeats.describe(copy),
+            Verdict::Drops(gap) => gap.describe(copy),
             Verdict::Unknown(Doubt::Origin { sequence }) => format!(
                 "stream {copy} has copied it up to sequence {sequence}, and nothing shows that these are the messages of the backup; if \
                  this stream was rolled back or created again since, the copy keeps the others in their place. Back up the \

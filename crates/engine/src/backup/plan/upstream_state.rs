@@ -181,6 +181,7 @@ impl<'a> Upstream<'a> {
             | Verdict::Repeats(_)
             | Verdict::SetBack(_)
             | Verdict::Stalled(_)
+            | Verdict::Drops(_)
             | Verdict::Unknown(_) => unread(self.why_unread()),
         }
     }
