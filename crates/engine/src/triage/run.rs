@@ -150,7 +150,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         ));
     }
     let lagging = (situation.observed.last.streams.iter()).filter(|(key, seen)| {
-        let earlier = situation.seen_first(*key);
+        let earlier = situation.seen_first(key);
         let has_lagged = earlier.is_some_and(|earlier| earlier.info.has_lagging_source());
         has_lagged && seen.info.has_lagging_source() && !situation.links().has_stopped(key)
     });
