@@ -49,6 +49,11 @@ pub(crate) fn receives_all(config: &Map<String, Value>) -> bool {
         && (config.get("deliver_policy")).is_none_or(|policy| policy == "all")
 }
 
+/// Whether a consumer with this number of deliveries keeps all messages of an interest stream, because no client uses it.
+pub(crate) fn is_unused_holder(config: &Map<String, Value>, deliveries: u64) -> bool {
+    deliveries == 0 && is_lasting(config) && receives_all(config)
+}
+
 /// Whether a server has created a consumer for a source, and sets its deliver subject whenever that connects.
 pub(crate) fn serves_source(config: &Map<String, Value>) -> bool {
     config.get("sourcing") == Some(&Value::Bool(true))

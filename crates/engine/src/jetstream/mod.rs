@@ -67,7 +67,7 @@ pub use command_line::{is_unprintable, option_words, quote};
 pub use connection::Connection;
 pub(crate) use connection::{Exporter, Membership};
 pub use consumer::{ConsumerInfo, ConsumerList};
-pub(crate) use consumer::{is_lasting, reader_of, receives_all, serves_source};
+pub(crate) use consumer::{is_lasting, is_unused_holder, reader_of, receives_all, serves_source};
 pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};
 pub use error::{RequestError, Result};
 pub(crate) use gather::Broadcast;

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use super::judge::{Flow, Gap, Stall};
 use crate::copies::{STARTS, UpstreamName};
 use crate::jetstream::{
-    ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, is_lasting, reader_of, receives_all,
+    ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, is_unused_holder, reader_of,
 };
 use lifeboat_archive::Consumer;
 
@@ -96,8 +96,8 @@ impl Reader {
     /// Whether a consumer with this configuration serves the copy.
     pub(crate) fn uses(&self, config: &Map<String, Value>) -> bool {
         reader_of(config).is_some_and(|(stream, account)| {
-            let own_account = self.account.as_deref();
-            stream == self.stream && own_account.is_none_or(|own| account == Some(own))
+            let known_account = self.account.as_deref();
+            stream == self.stream && known_account.is_none_or(|id| account == Some(id))
         })
     }
 
@@ -113,11 +113,11 @@ impl Reader {
 
     /// Predicts the flow from the consumers of a queue that exists.
     pub(crate) fn flow_through(&self, consumers: &[ConsumerInfo]) -> Flow {
-        let mut own = consumers
+        let mut serving = consumers
             .iter()
             .filter(|consumer| self.uses(&consumer.config));
         let behind =
-            own.find(|consumer| self.is_far_ahead(&consumer.config, consumer.ack_floor.stream));
+            serving.find(|consumer| self.is_far_ahead(&consumer.config, consumer.ack_floor.stream));
         behind.map_or(Flow::Free, |consumer| {
             Flow::Stopped(Stall::Consumer {
                 name: consumer.name.clone(),
@@ -138,10 +138,7 @@ impl RestoredUpstream<'_> {
     pub(crate) fn flow_to(&self, copy: &Reader, link: &Value, is_mirror: bool) -> Flow {
         let keeps_messages = |consumer: &Consumer| {
             let config = &consumer.config;
-            let is_unused = consumer.state.delivered.consumer == 0
-                && is_lasting(config)
-                && receives_all(config);
-            copy.uses(config) || is_unused
+            copy.uses(config) || is_unused_holder(config, consumer.state.delivered.consumer)
         };
 
         match link["consumer"].is_object() {

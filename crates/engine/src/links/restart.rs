@@ -44,7 +44,10 @@ impl Recollection {
         // contact decides better.
         match self.silence.zip(*age) {
             Some((silence, age)) => age < silence,
-            None => self.identity.as_ref().is_some_and(|own| own != identity),
+            None => self
+                .identity
+                .as_ref()
+                .is_some_and(|remembered| remembered != identity),
         }
     }
 }

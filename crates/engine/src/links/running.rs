@@ -77,10 +77,10 @@ impl RunningCopy<'_> {
 
     /// Returns the longest time for which a source of this upstream has not heard from it.
     pub(crate) fn silence(&self, reports: &[UpstreamInfo]) -> Option<Duration> {
-        let own = reports
+        let sources = reports
             .iter()
             .filter(|report| UpstreamName::of_report(report) == self.upstream);
-        own.filter_map(UpstreamInfo::last_seen).max()
+        sources.filter_map(UpstreamInfo::last_seen).max()
     }
 
     /// Searches a source for its newest message from an upstream with these subjects.

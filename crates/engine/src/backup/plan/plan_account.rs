@@ -118,7 +118,7 @@ impl AccountPlan {
                 links.push(KeptLink {
                     copy,
                     copy_backup: copy_backup
-                        .filter(|own| self.span.has_both([own, upstream_backup])),
+                        .filter(|backup| self.span.has_both([backup, upstream_backup])),
                     upstream_login: &target.connection,
                     upstream_backup,
                 });

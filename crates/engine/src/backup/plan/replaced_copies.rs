@@ -13,7 +13,7 @@ use super::restore_plan::{Action, RestorePlan};
 use super::stream_backup::StreamBackup;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
-    Connection, ConsumerInfo, ConsumerList, StreamInfo, is_lasting, reader_of, receives_all,
+    Connection, ConsumerInfo, ConsumerList, StreamInfo, is_unused_holder, reader_of,
 };
 use lifeboat_archive::model::parse_time_ns;
 
@@ -58,11 +58,9 @@ pub(crate) fn refuse_replaced_readers(
 /// Whether a consumer keeps all jobs of an interest stream, because no client reads through it.
 fn holds_jobs(consumer: &ConsumerInfo) -> bool {
     let config = &consumer.config;
-    consumer.delivered.consumer == 0
+    is_unused_holder(config, consumer.delivered.consumer)
         && consumer.is_led()
         && reader_of(config).is_none()
-        && is_lasting(config)
-        && receives_all(config)
 }
 
 /// Whether the consumers of a stream show that no job waits for a copy. Servers up to 2.12 do not list its consumer, and its

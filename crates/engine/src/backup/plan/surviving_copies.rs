@@ -142,8 +142,10 @@ impl Survivor<'_> {
             // Its remedy creates no stream again.
             Some(harm) if matches!(verdict, Verdict::Drops(_)) => Survival::Harmed(harm),
             Some(harm) => {
-                let own = self.copy.info.settings().retention();
-                Survival::Harmed(harm + &recreation_warning(own, self.plan.settings().retention()))
+                let retention = self.copy.info.settings().retention();
+                Survival::Harmed(
+                    harm + &recreation_warning(retention, self.plan.settings().retention()),
+                )
             }
         }
     }

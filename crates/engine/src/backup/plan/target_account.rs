@@ -17,7 +17,7 @@ use crate::jetstream::{
     StreamInfo, StreamListing,
 };
 use crate::links::RunningCopy;
-use lifeboat_archive::model::{Origin, SubjectPattern};
+use lifeboat_archive::model::{Origin, SubjectPattern, upstream_configs};
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
@@ -103,18 +103,22 @@ impl TargetAccount {
     pub(super) fn local_copies(&self) -> Vec<RunningCopy<'_>> {
         let mut copies = Vec::new();
         for info in &self.streams.infos {
-            for config in info.settings().links() {
-                let upstream = UpstreamName::of(config).filter(|name| name.api.is_none());
-                copies.extend(upstream.map(|upstream| RunningCopy {
+            for (name, config) in info
+                .config
+                .as_object()
+                .into_iter()
+                .flat_map(upstream_configs)
+            {
+                copies.push(RunningCopy {
                     label: info.name().to_owned(),
                     account: None,
                     info,
                     config,
-                    upstream,
+                    upstream: UpstreamName { name, api: None },
                     login: Some(&self.connection),
                     last_time_ns: None,
                     can_restart: self.restarts_sources() && !info.settings().is_mirror(),
-                }));
+                });
             }
         }
         copies

@@ -101,8 +101,8 @@ impl Account {
     }
 
     fn reservations_in(&self, storage: Storage) -> impl Iterator<Item = (u64, u64)> {
-        let own = self.reservations.range((storage, 0)..=(storage, u64::MAX));
-        own.map(|((_, replicas), bytes)| (*replicas, *bytes))
+        let entries = self.reservations.range((storage, 0)..=(storage, u64::MAX));
+        entries.map(|((_, replicas), bytes)| (*replicas, *bytes))
     }
 
     pub(super) fn find_excesses(&self, demands: &[&Demand], counting: Counting) -> Vec<Excess> {
@@ -144,7 +144,7 @@ impl Tier<'_> {
     pub(super) fn counted(self, replicas: u64, bytes: u64) -> u64 {
         match self.replicas {
             None => bytes.saturating_mul(replicas.min(self.most_copies)),
-            Some(own) if own == replicas => bytes,
+            Some(tier) if tier == replicas => bytes,
             Some(_) => 0,
         }
     }
@@ -198,7 +198,7 @@ impl Tier<'_> {
                 .map(|replaced| replaced.footprint.replicas);
             self.replicas
                 .zip(replaced)
-                .is_some_and(|(own, replaced)| own != replaced)
+                .is_some_and(|(tier, replaced)| tier != replaced)
         };
         let added = demands
             .iter()
