@@ -7,14 +7,14 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
 use super::shared::{dismissal, pattern};
-use super::{Connect, EXIT_CODES, Names, Output};
+use super::{AnyLogins, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Args)]
 #[command(after_help = EXIT_CODES, group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true))]
 pub(crate) struct Audit {
-    /// Audit all accounts and the meta group, through the system account alone
+    /// Audit all accounts and the meta group, through the system account
     ///
-    /// This is the default with a login of the system account and none of another account. Patterns can then begin with
+    /// This is the default with a login of the system account and none or several of other accounts. Patterns can then begin with
     /// an account, as in shop/ORDERS.
     #[arg(long)]
     pub all_accounts: bool,
@@ -37,19 +37,18 @@ pub(crate) struct Audit {
         value_parser = humantime::parse_duration
     )]
     pub max_age: Option<Duration>,
-    /// Do not report what the backups have and the account lacks of these streams; can be repeated
+    /// Accept in this run only what these streams or consumers lack; can be repeated
     ///
-    /// STREAM/CONSUMER dismisses a consumer. Both parts can be patterns. STREAM@TIME ignores only the backups of the stream
-    /// up to that time, so later losses are still reported.
-    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
+    /// `lifeboat accept` records that for good, but has to write beside the backups. STREAM@TIME ignores only the backups of the
+    /// stream up to that time, so later losses are still reported.
+    #[arg(long = "accept", alias = "dismiss", value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
-    /// Record that what these streams lack now was deleted on purpose; can be repeated
-    ///
-    /// This closes their incidents in each --repo, and writes .lifeboat-confirmed.json to each --backups. Later audits and
-    /// triages need no option, and still report later losses. In a queue or a bucket, a second loss before the next backup can
-    /// stay unreported.
-    #[arg(long, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
+    /// Run `lifeboat accept` for these names before the report; can be repeated
+    #[arg(long, hide = true, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
     pub confirm: Vec<glob::Pattern>,
+    /// Report the single replica of these streams only as a note, unless their backup is missing or too old; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    pub allow_single_replica: Vec<glob::Pattern>,
     /// Do not report the messages and consumers that clients delete from these streams; can be repeated
     ///
     /// That includes a purge of all messages. A stream that is gone, wiped or rolled back is still reported.
@@ -78,33 +77,25 @@ pub(crate) struct Audit {
     #[command(flatten)]
     pub names: Names,
     #[command(flatten)]
-    pub system: SystemLogin,
-    #[command(flatten)]
-    pub connect: Connect,
+    pub logins: AnyLogins,
     #[command(flatten)]
     pub output: Output,
 }
 
-/// A user of the system account. With it, the audit reads the state of each replica from its own server. Without
-/// it, the audit relies on the reports of the leaders.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "System account")]
-pub(crate) struct SystemLogin {
-    /// Context of the nats CLI with a user of the system account
-    #[arg(long, value_name = "NAME")]
-    pub sys_context: Option<String>,
-    /// User of the system account
-    #[arg(long, value_name = "USER", conflicts_with = "sys_creds")]
-    pub sys_user: Option<String>,
-    /// Password of --sys-user
-    #[arg(
-        long,
-        value_name = "PASSWORD",
-        env = "LIFEBOAT_SYS_PASSWORD",
-        hide_env_values = true
-    )]
-    pub sys_password: Option<String>,
-    /// Credentials file of a user of the system account
-    #[arg(long, value_name = "FILE")]
-    pub sys_creds: Option<PathBuf>,
+#[command(group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true).required(true))]
+pub(crate) struct Accept {
+    /// Stream or consumer, as a finding names it, such as shop/ORDERS or shop/ORDERS/worker; it can be a pattern
+    #[arg(required = true, value_name = "NAME", value_parser = pattern)]
+    pub names: Vec<glob::Pattern>,
+    /// Directory with backups, as for the audit; can be repeated
+    #[arg(long, value_name = "DIR")]
+    pub backups: Vec<PathBuf>,
+    /// Repository of the system or of an account; can be repeated
+    #[arg(long, value_name = "LOCATION")]
+    pub repo: Vec<String>,
+    #[command(flatten)]
+    pub output: Output,
+    #[command(flatten)]
+    pub logins: AnyLogins,
 }

@@ -9,6 +9,7 @@ mod drill;
 mod explore;
 mod lab;
 mod lab_help;
+mod logins;
 mod maintain;
 mod merge;
 mod notes;
@@ -16,6 +17,7 @@ mod offline;
 mod online;
 mod period;
 mod qualify;
+mod repair;
 mod repo;
 mod report;
 mod restore_test;
@@ -32,23 +34,27 @@ use self::catalogue::{add_catalogue, run_catalogue};
 use crate::compat::command_line::rewrite;
 use crate::ui;
 
-pub(crate) use audit::{Audit, SystemLogin};
+pub(crate) use audit::{Accept, Audit};
 pub(crate) use compare::Compare;
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
 pub(crate) use drill::{Drill, DrillInit, DrillMatrix, DrillRun};
 pub(crate) use explore::DrillExplore;
 pub(crate) use lab::{Lab, LabDown, LabName, LabServe, LabStep, LabUp, StepArgs};
+pub(crate) use logins::{AnyLogins, SystemLogin};
 pub(crate) use maintain::{Docs, Maintain, NegativeControl};
 pub(crate) use merge::Merge;
-pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, Salvage, Verify};
+pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, MessageSelection, Salvage, Verify};
 pub(crate) use online::{
     Backup, BackupAccount, BackupArgs, BackupStream, BackupSystem, Restore, RestoreAccount,
     RestoreArgs, RestoreStream, RestoreSystem,
 };
 pub(crate) use period::Period;
 pub(crate) use qualify::Qualify;
-pub(crate) use repo::{FromRepo, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo};
+pub(crate) use repair::{Republish, RestoreConsumer};
+pub(crate) use repo::{
+    FromRepo, Location, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo,
+};
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
 pub(crate) use shared::{Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs};
@@ -166,12 +172,28 @@ pub(crate) enum Command {
     /// is changed. Each finding is critical (data would be lost, and no fresh backup has it; or a stream is unreachable
     /// already), a warning or a note.
     Audit(Box<Audit>),
-    /// Say what to do after a failure, for every stream of every account
+    /// Say what to do after a failure, or do it with --apply
     ///
-    /// It only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and --lost does not
+    /// Without --apply, it only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and --lost does not
     /// name it, no step deletes anything. The exit code is 0 if the system is healthy, 10 if there is something to do,
     /// and 11 if it needs time or your decision.
     Triage(Box<Triage>),
+    /// Record that what streams lack of their backups was deleted on purpose
+    ///
+    /// Pass the logins and the backups of your audit or triage. Later ones then report only later losses. It closes the incidents
+    /// in each --repo, writes .lifeboat-confirmed.json to each --backups, and deletes nothing.
+    #[command(after_help = "Example:
+  lifeboat accept shop/OLD --sys-context sys --context shop --backups /backups")]
+    Accept(Box<Accept>),
+    /// Publish the messages of a backup that a running stream lacks
+    ///
+    /// They keep their subjects, headers and order, and get new sequences and times. A repeated run adds nothing twice, unless the
+    /// stream has removed a message again. A key that has a newer value keeps it.
+    #[command(after_help = format!("Example:
+  lifeboat republish /backups/monday/ORDERS --subject 'orders.eu.>' --context prod --dry-run
+
+{EXIT_CODES}"))]
+    Republish(Box<Republish>),
     /// Save and apply the configurations of streams and consumers as files
     #[command(subcommand)]
     Config(Box<Config>),

@@ -25,7 +25,7 @@ pub(crate) struct Keys {
 #[derive(Debug, Args)]
 #[command(after_help = BACKUP)]
 pub(crate) struct Info {
-    /// Backup of a stream or an account
+    /// Backup of a stream, an account or a system; a directory of backups; or a repository
     pub backup: PathBuf,
     /// Maximum number of subjects to show, those with the most messages first; 0 shows all
     #[arg(long, value_name = "N", default_value_t = 10)]
@@ -56,16 +56,9 @@ pub(crate) struct Verify {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = format!("{BACKUP}
-
-Each line is an object with sequence, subject, time, headers (a list of values for each name) and payload, or
-payload_base64 if it is not UTF-8. The output ends at the first damaged message, with exit code 13."))]
-pub(crate) struct Cat {
-    /// Backup of a stream; with --repo, the name of the stream
-    pub backup: PathBuf,
-    #[command(flatten)]
-    pub source: super::FromRepo,
-    /// Print only messages with this subject, which can have wildcards; can be repeated
+#[command(next_help_heading = "Selection")]
+pub(crate) struct MessageSelection {
+    /// Select only messages with this subject, which can have wildcards; can be repeated
     #[arg(long, value_name = "SUBJECT")]
     pub subject: Vec<String>,
     /// First sequence
@@ -80,12 +73,27 @@ pub(crate) struct Cat {
     /// Latest time; a date includes the whole day
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
-    /// Maximum number of messages to print
+    /// Maximum number of messages
     #[arg(long, short = 'n', value_name = "N")]
     pub limit: Option<u64>,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = format!("{BACKUP}
+
+Each line is an object with sequence, subject, time, headers (a list of values for each name) and payload, or
+payload_base64 if it is not UTF-8. The output ends at the first damaged message, with exit code 13."))]
+pub(crate) struct Cat {
+    /// Backup of a stream; with --repo, the name of the stream, such as ORDERS or shop/ORDERS
+    pub backup: PathBuf,
     /// Print log lines instead of a progress bar
     #[arg(long)]
     pub no_progress: bool,
+    #[command(flatten)]
+    pub source: super::FromRepo,
+    #[command(flatten)]
+    pub selection: MessageSelection,
+
     #[command(flatten)]
     pub keys: Keys,
 }

@@ -7,6 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
+use super::repair::RestoreConsumer;
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
@@ -148,6 +149,15 @@ pub(crate) enum Restore {
     /// replaced. What can't be restored is listed with the reason, the rest is restored, and the exit code is 12.
     #[command(after_help = EXIT_CODES)]
     System(Box<RestoreSystem>),
+    /// Restore the definition and the position of a consumer, and leave its stream alone
+    ///
+    /// It refuses if the consumer would skip messages, or a queue could drop jobs. With --repo, the default is the point from
+    /// before the consumer was deleted.
+    #[command(after_help = format!("Example:
+  lifeboat restore consumer /backups/monday/ORDERS worker --context prod
+
+{EXIT_CODES}"))]
+    Consumer(Box<RestoreConsumer>),
     /// Test a backup: restore it on a temporary cluster, compare it, and use it
     ///
     /// The cluster runs the server version that made the backup, with as many nodes as the streams have
@@ -161,7 +171,7 @@ pub(crate) enum Restore {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreStream {
-    /// Directory of the backup, or its archive file; with --repo, the name of the stream
+    /// Directory of the backup, or its archive file; with --repo, the name of the stream, such as ORDERS or shop/ORDERS
     pub directory: PathBuf,
     /// New name of the stream; its subjects stay the same
     #[arg(long, value_name = "NAME")]
@@ -258,6 +268,12 @@ pub(crate) struct RestoreArgs {
         value_parser = PossibleValuesParser::new(["fail", "skip", "replace"])
     )]
     pub if_exists: String,
+    /// With --if-exists replace, append the messages that the existing stream has and the backup lacks
+    ///
+    /// They keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Consumers
+    /// continue at their positions in the backup, so they receive these messages again.
+    #[arg(long)]
+    pub keep_newer: bool,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]
     #[arg(long, value_name = "DIR")]
     pub keep_old: Option<PathBuf>,

@@ -50,15 +50,19 @@ pub(crate) struct RepoList {
     /// End the list at this time or point, and show its streams [default: latest]
     #[arg(long, value_name = "TIME", value_parser = moment)]
     pub at: Option<Moment>,
-    /// Show the number of messages that this stream has at each point
+    /// Show the number of messages that this stream has at each point; in the repository of a system, name it as shop/ORDERS
     #[arg(long, value_name = "NAME")]
     pub stream: Option<String>,
     /// Number of points to show
-    #[arg(long, value_name = "NUMBER", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, value_name = "NUMBER", default_value_t = RepoList::DEFAULT_LIMIT, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub limit: u32,
     /// Print the result as a JSON object
     #[arg(long)]
     pub json: bool,
+}
+
+impl RepoList {
+    pub(crate) const DEFAULT_LIMIT: u32 = 20;
 }
 
 #[derive(Debug, Args)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgGroup, Args};
 
-use super::audit::SystemLogin;
+use super::logins::SystemLogin;
 use super::shared::{dismissal, pattern};
 
 /// The servers and the logins. The `NATS_*` variables and the selected context describe one account, so they do not apply.
@@ -57,6 +57,12 @@ pub(crate) struct SystemNames {
 
 #[derive(Debug, Args)]
 pub(crate) struct Triage {
+    /// Carry out the plan, and plan again until the system is healthy
+    ///
+    /// It asks before each destructive step, and waits where you have to start a server. Without a terminal, it stops there. It
+    /// writes to the current directory. After an interruption, the same command continues.
+    #[arg(long, conflicts_with = "json")]
+    pub apply: bool,
     /// Server that will never return with its disk, by name or peer id; can be repeated
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub lost: Vec<String>,
@@ -66,16 +72,20 @@ pub(crate) struct Triage {
     /// Repository of the system, or of one of its accounts; can be repeated
     #[arg(long, value_name = "LOCATION")]
     pub repo: Vec<String>,
-    /// Accept that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
+    /// Accept in this run only that matching streams were deleted, purged or left empty, such as shop/ORDERS; can be repeated
     ///
-    /// shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later losses are still reported.
-    #[arg(long, value_name = "PATTERN", value_parser = dismissal)]
+    /// `lifeboat accept` records that for good. shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later
+    /// losses are still reported.
+    #[arg(long = "accept", alias = "dismiss", value_name = "PATTERN", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
     /// Do not report the messages and consumers that clients delete from these streams; can be repeated
     ///
     /// That includes a purge of all messages. A stream that is gone, wiped or rolled back is still reported.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub allow_deletions: Vec<glob::Pattern>,
+    /// File with private keys of an encrypted repository, for the restores of the plan; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub identity: Vec<PathBuf>,
     /// Print every line, even if nothing is wrong
     #[arg(long)]
     pub details: bool,

@@ -1,5 +1,6 @@
 //! Runs the commands.
 
+mod accept;
 mod audit;
 mod backup;
 mod completions;
@@ -14,13 +15,17 @@ mod lab;
 mod offline;
 mod output;
 mod repo;
+mod repo_place;
 mod repo_source;
 mod report;
 mod report_files;
+mod republish;
 mod restore;
 mod saved;
+mod selection;
 mod servers;
 mod system_connect;
+mod target;
 mod triage;
 
 use std::io;
@@ -72,7 +77,25 @@ async fn run_command(cli: Cli) -> Exit {
     }
     file_mode::make_private(&command);
     let names_salvage = can_salvage(&command);
-    let outcome = match command {
+    let outcome = Box::pin(dispatch(command)).await;
+    match outcome {
+        Ok(exit) => {
+            if exit == Exit::Damaged && names_salvage {
+                ui::status(&format!("note: {SALVAGE_HINT}"));
+            }
+            exit
+        }
+        Err(failure) => {
+            let hint =
+                Some(SALVAGE_HINT).filter(|_| failure.exit == Exit::Damaged && names_salvage);
+            ui::report_error_with(&*failure.error, failure.exit, hint);
+            failure.exit
+        }
+    }
+}
+
+async fn dispatch(command: Command) -> Outcome {
+    match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill::run::run(options)).await,
         Command::Drill(Drill::Explore(options)) => Box::pin(drill::explore::run(options)).await,
         Command::Drill(drill) => Box::pin(unless_interrupted(run_drills(drill))).await,
@@ -92,6 +115,9 @@ async fn run_command(cli: Cli) -> Exit {
             unless_interrupted(restore::test::run(*options)).await
         }
         Command::Audit(options) => unless_interrupted(audit::run(*options)).await,
+        Command::Accept(options) => Box::pin(unless_interrupted(accept::run(*options))).await,
+        Command::Republish(options) => Box::pin(unless_interrupted(republish::run(*options))).await,
+        Command::Triage(options) if options.apply => Box::pin(triage::apply::run(*options)).await,
         Command::Triage(options) => unless_interrupted(triage::run(*options)).await,
         Command::Config(config) => unless_interrupted(configure(*config)).await,
         // The following commands clean up after an interruption.
@@ -102,6 +128,9 @@ async fn run_command(cli: Cli) -> Exit {
         }
         Command::Restore(Restore::Stream(options)) => restore::stream::run(*options).await,
         Command::Restore(Restore::Account(options)) => restore::account::run(*options).await,
+        Command::Restore(Restore::Consumer(options)) => {
+            Box::pin(restore::consumer::run(*options)).await
+        }
         Command::Info(options) => files::info::run(options).await,
         Command::Verify(options) => files::verify::run(options).await,
         Command::Cat(options) => files::cat::run(options).await,
@@ -114,20 +143,6 @@ async fn run_command(cli: Cli) -> Exit {
         Command::Completions { shell } => completions::completions(shell),
         Command::Man { directory } => completions::man(&directory),
         Command::Maintain(command) => Box::pin(unless_interrupted(run_maintenance(command))).await,
-    };
-    match outcome {
-        Ok(exit) => {
-            if exit == Exit::Damaged && names_salvage {
-                ui::status(&format!("note: {SALVAGE_HINT}"));
-            }
-            exit
-        }
-        Err(failure) => {
-            let hint =
-                Some(SALVAGE_HINT).filter(|_| failure.exit == Exit::Damaged && names_salvage);
-            ui::report_error_with(&*failure.error, failure.exit, hint);
-            failure.exit
-        }
     }
 }
 
@@ -147,6 +162,7 @@ fn can_salvage(command: &Command) -> bool {
             Restore::Account(options) => options.source.repo.is_none(),
             Restore::System(options) => options.source.repo.is_none(),
             Restore::Test(options) => options.source.repo.is_none(),
+            Restore::Consumer(options) => options.source.repo.is_none(),
         };
     }
     if let Command::Cat(options) = command {

@@ -1,17 +1,18 @@
 //! The backup that a command reads: a directory, or a point of a repository, which is exported first.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::{
     Catalog, Export, ExportOptions, Identities, Moment, Point, Repository, Scratch, SystemExport,
-    SystemRepository,
 };
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::Failure;
+use super::repo_place::{StreamPlace, open_system};
 use crate::cli::{FromRepo, RestoreArgs};
 use crate::exit::Exit;
 use crate::report::{moments_text, system_point_json, system_point_text};
@@ -102,11 +103,18 @@ impl Source {
 
     /// Opens the backup of a stream. With a repository, `argument` is the name of the stream.
     pub(super) async fn of_stream(argument: &Path, from: &FromRepo) -> Result<Self, Failure> {
-        let names = only_stream(&argument.to_string_lossy())?;
-        let mut source = Self::of_account(Some(argument), from, &names).await?;
-        if source.exported.is_some() {
-            source.path.push(argument);
+        if from.repo.is_none() {
+            return Self::of_account(Some(argument), from, &NameFilter::default()).await;
         }
+        let location = from.repo.as_deref().unwrap_or_default();
+        let place = StreamPlace::find(location, &argument.to_string_lossy(), from.at).await?;
+        let from = FromRepo {
+            repo: Some(place.location),
+            at: place.moment,
+            ..from.clone()
+        };
+        let mut source = Self::of_account(None, &from, &only_stream(&place.stream)?).await?;
+        source.path.push(place.stream);
         Ok(source)
     }
 
@@ -204,15 +212,6 @@ fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
     Ok(options)
 }
 
-pub(super) async fn open_system(location: &str) -> Result<SystemRepository, Failure> {
-    let text = format!(
-        "{location} has no repository of a system; `lifeboat backup system --repo` creates one"
-    );
-    SystemRepository::open(location)
-        .await?
-        .ok_or_else(|| Failure::new(Exit::Usage, text))
-}
-
 /// Exports the point of a system that the arguments select, and names it.
 pub(super) async fn export_system(
     from: &FromRepo,
@@ -223,7 +222,11 @@ pub(super) async fn export_system(
     let export = repository
         .export(from.at, filter, target, &export_options(from)?)
         .await?;
-    ui::status(&system_point_text(&export.point));
+    if from.at == Some(Moment::LastGood) && !export.incidents.is_empty() {
+        announce_last_good(&export);
+    } else {
+        ui::status(&system_point_text(&export.point));
+    }
     let label = if from.at == Some(Moment::LastGood) {
         TO_UNDO
     } else {
@@ -236,6 +239,27 @@ pub(super) async fn export_system(
         ui::status(&format!("{label}: account {account}: {incident}"));
     }
     Ok(export)
+}
+
+/// Names the streams that do not come from the newest point.
+fn announce_last_good(export: &SystemExport) {
+    let mut streams = BTreeMap::new();
+    for (account, incident) in &export.incidents {
+        let exported = export
+            .accounts
+            .get(account)
+            .and_then(|export| export.streams.get(&incident.stream));
+        streams.extend(
+            exported.map(|stream| (format!("{account}/{}", incident.stream), stream.clone())),
+        );
+    }
+    let others = format!(
+        "the system, whose other streams are those of point {}",
+        export.point.number
+    );
+    moments_text(&others, "last good state", &streams)
+        .lines()
+        .for_each(ui::status);
 }
 
 /// Says how a point differs from what the user may expect of a moment.
@@ -271,11 +295,7 @@ async fn announce_choice(
         };
         ui::status(&format!("{label}: {incident}"));
     }
-    if !incidents.is_empty() {
-        ui::status(
-            "note: when the streams are as they should be, close their incidents with `lifeboat repo prune --forget STREAM`",
-        );
-    }
+
     Ok(())
 }
 

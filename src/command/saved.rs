@@ -10,13 +10,13 @@ use lifeboat_repository::{
 
 use super::Failure;
 use super::offline::run_with_progress;
-use super::repo_source::open_system;
+use super::repo_place::{location_of, open_system};
 use lifeboat_archive::files::{is_repository, is_system_repository};
 use lifeboat_archive::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::offline::OfflineError;
 use lifeboat_engine::audit::{
     Absence, AbsenceKind, Backup, BackupContent, Confirmation, ConfirmationFile, Kind,
-    RejectedBackup, SavedAccount, Severity, SystemBackups, find_backups_of,
+    RejectedBackup, SavedAccount, Severity, SystemBackups, acceptance_of, find_backups_of,
 };
 use lifeboat_engine::backup::for_each_account;
 
@@ -83,6 +83,7 @@ impl Sources {
             run_with_progress("reading backups", self.no_progress, find).await?;
         saved.found = found;
         for location in &self.repositories {
+            let location = &Box::pin(location_of(location, &origin)).await?;
             Box::pin(add_repository(
                 &mut saved,
                 (location, Incidents::AreFindings),
@@ -91,7 +92,10 @@ impl Sources {
             ))
             .await?;
         }
-        saved.found.apply_confirmations(&origin, &confirmations);
+        saved.found.apply_confirmations(
+            &origin,
+            &[confirmations, saved.confirmations.clone()].concat(),
+        );
         Ok(saved)
     }
 
@@ -139,6 +143,9 @@ impl Sources {
         for (id, saved) in &mut backups.accounts {
             account.account = Some(id.clone());
             saved.found.apply_confirmations(&account, &confirmations);
+            saved
+                .found
+                .apply_confirmations(&account, &saved.confirmations);
         }
         Ok(backups)
     }
@@ -239,6 +246,7 @@ async fn add_repository(
         return Ok(());
     }
     saved.newest_points.insert(location.into(), point.number);
+    saved.confirmations.extend(catalog.confirmations().cloned());
     (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
     saved
         .holds
@@ -266,7 +274,7 @@ async fn add_repository(
     if use_of == Incidents::AreFindings {
         saved
             .incidents
-            .extend(incidents.iter().map(|one| absence_of(one, location)));
+            .extend(absences_of_all(&incidents, location));
         return Ok(());
     }
     // `last-good` goes back to the first incident of a stream, which can be one that was recovered from long ago.
@@ -334,19 +342,40 @@ fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
     }
 }
 
-fn absence_of(incident: &Incident, location: &str) -> Absence {
-    let kind = if incident.kind == IncidentKind::Deleted {
-        AbsenceKind::StreamGone
-    } else if incident.is_severe() || incident.lost_messages > 0 || incident.doubtful_messages > 0 {
-        AbsenceKind::MessagesGone
-    } else {
-        AbsenceKind::ConsumerGone
-    };
-    let detail =
-        format!("{location}: {incident}; `lifeboat repo prune --forget` closes this incident");
-    let mut absence = Absence::new(kind, &incident.stream, detail);
-    if incident.is_severe() && incident.messages_before > 0 {
-        absence.severity = Severity::Critical;
+fn absences_of_all(incidents: &[Incident], location: &str) -> Vec<Absence> {
+    let absences = incidents
+        .iter()
+        .flat_map(|incident| absences_of(incident, location));
+    absences.collect()
+}
+
+/// Each lost consumer is an absence of its own, as in the comparison with a backup.
+fn absences_of(incident: &Incident, location: &str) -> Vec<Absence> {
+    let stream = &incident.stream;
+    let mut absences = Vec::from_iter(incident.lost_consumers.iter().map(|name| {
+        let detail = format!(
+            "the stream has lost this consumer; `lifeboat restore consumer` gets it from point {} of {location}, or {}",
+            incident.point_before,
+            acceptance_of(&format!("{stream}/{name}"))
+        );
+        let mut absence = Absence::new(AbsenceKind::ConsumerGone, stream, detail);
+        absence.consumer = Some(name.clone());
+        absence
+    }));
+    if incident.has_lost_messages() {
+        let kind = match incident.kind == IncidentKind::Deleted {
+            true => AbsenceKind::StreamGone,
+            false => AbsenceKind::MessagesGone,
+        };
+        let detail = format!(
+            "{location}: {incident}; restore that point and take a backup, or {}",
+            acceptance_of(stream)
+        );
+        let mut absence = Absence::new(kind, stream, detail);
+        if incident.is_severe() && incident.messages_before > 0 {
+            absence.severity = Severity::Critical;
+        }
+        absences.push(absence);
     }
-    absence
+    absences
 }

@@ -44,7 +44,7 @@ impl SystemConnect {
         })
     }
 
-    fn system_settings(&self) -> Result<ConnectSettings, Failure> {
+    pub(super) fn system_settings(&self) -> Result<ConnectSettings, Failure> {
         let settings = connect::with_system_login(
             self.settings_of(self.system.sys_context.as_ref())?,
             &self.system,
@@ -54,6 +54,14 @@ impl SystemConnect {
 
     /// Reads the logins of the accounts, and connects to the system account.
     pub(super) async fn open(&self) -> Result<(SystemConnection, Logins), Failure> {
+        let settings = self.system_settings()?;
+        let logins = self.read_logins(&settings).await?;
+        let system = SystemConnection::open(&settings, self.system.sys_context.as_deref()).await?;
+        Ok((system, logins))
+    }
+
+    /// Credentials connect with the `settings` of the system account.
+    pub(super) async fn read_logins(&self, settings: &ConnectSettings) -> Result<Logins, Failure> {
         // Each account needs a connection and a lock, and the usual limit is 1,024.
         let limit = getrlimit(Resource::Nofile);
         let _raised = setrlimit(
@@ -63,7 +71,7 @@ impl SystemConnect {
                 ..limit
             },
         );
-        let (settings, mut logins) = (self.system_settings()?, Logins::default());
+        let mut logins = Logins::default();
         for name in &self.context {
             logins
                 .add(
@@ -77,10 +85,7 @@ impl SystemConnect {
                 .add(LoginSource::CredsDir(directory.clone()), settings.clone())
                 .await?;
         }
-        Ok((
-            SystemConnection::open(&settings, self.system.sys_context.as_deref()).await?,
-            logins,
-        ))
+        Ok(logins)
     }
 
     /// Returns the options that lead to the system account, without secrets.

@@ -8,6 +8,7 @@ mod backup;
 mod bindings;
 mod catalogue;
 mod cluster;
+mod collection;
 mod comparison;
 mod deprecated;
 pub(crate) mod differences;
@@ -20,7 +21,9 @@ mod matrix;
 mod metrics;
 mod printable;
 pub(crate) mod qualification;
+pub(crate) mod recovery;
 mod reference;
+mod repair;
 mod repository;
 mod restore_test;
 mod restored;
@@ -43,6 +46,7 @@ pub(crate) use catalogue::catalogue_with_releases;
 pub use catalogue::{catalogue, drills_text};
 pub(crate) use catalogue::{describe_definitions, drill_json, drills_on_terminal, groups_text};
 pub use cluster::{align_lines, cluster_lines, workload_lines};
+pub(crate) use collection::{CollectedBackup, collection_text};
 pub(crate) use comparison::comparison_counts;
 pub use deprecated::*;
 pub(crate) use explore::{
@@ -65,6 +69,7 @@ pub(crate) use printable::printable;
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
 };
+pub(crate) use repair::{consumer_text, republish_lacks, republish_notes, republish_text};
 pub(crate) use repository::{
     Listing, listing_json, listing_text, moments_text, prune_json, prune_text,
     repository_verification_json, repository_verification_text, round_json, round_text,
@@ -87,7 +92,7 @@ pub(crate) use system::{
 };
 pub use text::summary;
 pub(crate) use text::summary_with_skipped;
-pub(crate) use triage::{brief_triage_text, triage_text};
+pub(crate) use triage::{brief_triage_text, situation_text, step_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 
 use lifeboat_drill::summary::{align_right, text_table};

@@ -9,12 +9,20 @@ const MAX_LINES: usize = 6;
 const MAX_NAMES: usize = 5;
 
 pub(crate) fn triage_text(triage: &Triage) -> String {
+    match &step_lines(&triage.steps)[..] {
+        [] => situation_text(triage),
+        steps => format!("{}\n\n{}", situation_text(triage), steps.join("\n")),
+    }
+}
+
+/// Formats a triage without its steps.
+pub(crate) fn situation_text(triage: &Triage) -> String {
     let cases = triage
         .streams
         .chunk_by(|stream, next| stream.case == next.case);
     let mut streams: Vec<_> = cases.flat_map(case_lines).collect();
     streams.extend(triage.unchecked.iter().map(unchecked_line));
-    let sections = [head_lines(triage), streams, step_lines(&triage.steps)];
+    let sections = [head_lines(triage), streams];
     let sections = sections.iter().filter(|lines| !lines.is_empty());
     Vec::from_iter(sections.map(|lines| lines.join("\n"))).join("\n\n")
 }
@@ -84,26 +92,41 @@ fn reason_of(stream: &StreamTriage) -> String {
 }
 
 fn names_of(streams: &[&StreamTriage]) -> String {
-    let named = streams.iter().take(MAX_NAMES);
-    let names: Vec<_> = named
-        .map(|stream| format!("{}/{}", stream.account, stream.stream))
-        .collect();
-    match streams.len() - names.len() {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
+    let labels = streams
+        .iter()
+        .map(|stream| format!("{}/{}", stream.account, stream.stream));
+    list_names(&Vec::from_iter(labels))
+}
+
+pub(super) fn list_names(names: &[String]) -> String {
+    match names.split_at(names.len().min(MAX_NAMES)) {
+        (named, []) => named.join(", "),
+        (named, others) => format!("{} and {} more", named.join(", "), others.len()),
     }
+}
+
+/// Formats a step and its command, without its answers.
+pub(crate) fn step_text(step: &Step) -> String {
+    let warning = if step.destructive {
+        "DESTRUCTIVE: "
+    } else {
+        ""
+    };
+    let command = step
+        .command
+        .iter()
+        .map(|command| format!("\n     {command}"));
+    format!("{warning}{}{}", step.text, String::from_iter(command))
 }
 
 fn step_lines(steps: &[Step]) -> Vec<String> {
     let mut lines = Vec::new();
     for (step, number) in steps.iter().zip(1..) {
-        let warning = if step.destructive {
-            "DESTRUCTIVE: "
-        } else {
-            ""
-        };
-        lines.push(format!("{number}. {warning}{}", step.text));
-        lines.extend(step.command.iter().map(|command| format!("     {command}")));
+        lines.extend(
+            format!("{number}. {}", step_text(step))
+                .lines()
+                .map(str::to_owned),
+        );
         for answer in &step.answers {
             lines.push(format!("   {}:", answer.text));
             lines.extend(

@@ -108,6 +108,27 @@ pub(crate) fn report_error_with(error: &dyn Error, exit: Exit, hint: Option<&str
     status(&format!("error: {text}"));
 }
 
+/// Whether a person can see questions, and answer them.
+pub(crate) fn is_interactive() -> bool {
+    io::stdin().is_terminal() && (output_is_terminal() || io::stderr().is_terminal())
+}
+
+/// Prints a question, and blocks until its answer. Returns nothing at the end of the input.
+pub(crate) fn ask(question: &str) -> Option<String> {
+    let text = format!("{} ", printable(question));
+    let written = match io::stderr().is_terminal() {
+        true => io::stderr().write_all(text.as_bytes()),
+        false => io::stdout()
+            .write_all(text.as_bytes())
+            .and_then(|()| io::stdout().flush()),
+    };
+    let mut answer = String::new();
+    let bytes = written
+        .and_then(|()| io::stdin().read_line(&mut answer))
+        .ok()?;
+    (bytes > 0).then(|| answer.trim().to_owned())
+}
+
 /// Whether progress can be drawn: standard error is a terminal, and neither `--no-progress` nor `--verbose` is set.
 pub fn can_draw(no_progress: bool) -> bool {
     !no_progress && !tracing::enabled!(tracing::Level::DEBUG) && io::stderr().is_terminal()

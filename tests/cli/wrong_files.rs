@@ -25,7 +25,11 @@ async fn packed_and_dated_backups_are_not_called_damaged() {
         symlink(root().join(ACCOUNT_BACKUP), home.join(day)).unwrap();
     }
     let restore = format!("restore account {}", context.connect_arguments().join(" "));
-    for command in ["verify", "info", "restore test", &restore] {
+    let listing = lifeboat.call(&["info", "all"]).expect_code(0).stdout;
+    assert!(listing.contains("all/2026-12-31"), "{listing}");
+    let error = lifeboat.call(&["info", "backup.tar"]).expect_code(2).stderr;
+    assert!(error.contains("unpack it with"), "{error}");
+    for command in ["verify", "restore test", &restore] {
         for (path, advice) in [
             ("backup.tar", "unpack it with"),
             ("all", "name one of them: all/2026-12-31, all/2026-12-30"),

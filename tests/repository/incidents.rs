@@ -92,9 +92,10 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     context.run("restore stream S --at last-good --if-exists replace", 0);
     assert_eq!(context.content("S").await, good);
 
-    context.add_point();
     context.run("repo prune --keep 0s --forget S --dry-run", 0);
     context.run("repo export refused", 15);
+    context.add_point();
+    context.run("repo export recovered", 0);
     context.run("repo prune --forget S", 0);
     assert_eq!(
         context.json("repo list --stream S", 0)["stream"]["messages"]["2"],
@@ -122,13 +123,8 @@ async fn a_purge_is_undone_and_the_backups_continue() {
     context.run("restore stream S --at 1 --if-exists replace", 0);
     let result = context.add_point();
     assert_eq!(result["point"]["added_messages"], 5);
-    assert!(
-        result["warnings"][0]
-            .as_str()
-            .unwrap()
-            .contains("has messages again"),
-        "{result}"
-    );
+    assert_eq!(result["incidents"], json!([]), "{result}");
+    context.run("audit", 0);
 }
 
 #[tokio::test]

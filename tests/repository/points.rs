@@ -255,7 +255,7 @@ async fn mistakes_change_nothing() {
                 .call(&line)
                 .expect_code(2)
                 .stderr
-                .contains("use --repo")
+                .contains(" --repo")
         );
     }
     context.location = String::from("s3:/bucket/a");
@@ -352,5 +352,21 @@ fn the_third_format_opens() {
     let pruned = call(&["repo", "prune", "--keep-from", "2", "--dry-run"]);
     assert_eq!(pruned["holds"][0]["messages"], 2);
     let exported = call(&["repo", "export", "out", "--at", "1"]);
+    assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
+}
+
+/// A restore has closed the incident of S in point 3. The user has then accepted a purge of T.
+#[test]
+fn the_fourth_format_opens() {
+    let lifeboat = crate::support::Lifeboat::new();
+    let sample = root().join("tests/compat/samples/repository-4");
+    let call = |words: &[&str]| {
+        let options = ["--json", "--repo", sample.to_str().unwrap()];
+        let called = lifeboat.call(&[words, &options].concat());
+        called.expect_code(0).json()
+    };
+    call(&["repo", "verify"]);
+    call(&["repo", "prune", "--forget", "S", "--dry-run"]);
+    let exported = call(&["repo", "export", "out"]);
     assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
 }

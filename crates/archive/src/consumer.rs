@@ -82,6 +82,15 @@ impl Consumer {
         }
     }
 
+    /// Returns the first sequence that still needs a delivery.
+    #[doc(hidden)]
+    pub fn next_sequence(&self) -> u64 {
+        let first_pending = self.state.pending.keys().next().copied();
+        first_pending
+            .unwrap_or(self.state.delivered.stream.saturating_add(1))
+            .max(1)
+    }
+
     /// Whether the consumer is durable. Clients recreate ephemeral and ordered consumers.
     pub fn is_durable(&self) -> bool {
         is_durable(&self.config)

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use crate::closure::{AcceptedLoss, Recovery};
 use crate::document::{self, POINTS, PRUNES};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::hold::{Hold, keep_largest};
@@ -17,6 +18,7 @@ use crate::repository::Repository;
 use crate::store::Store;
 use lifeboat_archive::Sequences;
 use lifeboat_archive::model::NameFilter;
+use lifeboat_engine::audit::Confirmation;
 
 /// The number of points that are tried until one is undamaged.
 pub(crate) const MAX_DAMAGED: usize = 64;
@@ -36,6 +38,9 @@ pub(crate) struct Pruned {
     /// The holds up to that point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) holds: Vec<Hold>,
+    /// The accepted losses that the next point records, and the accepted positions of consumers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) accepted: Vec<AcceptedLoss>,
     /// The last point whose version of a stream is removed.
     #[serde(default)]
     pub(crate) dropped: BTreeMap<String, u64>,
@@ -103,7 +108,34 @@ impl Pruned {
     }
 
     pub(crate) fn open_incidents(&self, newest: &Point) -> Vec<Incident> {
-        [self.incidents.clone(), self.later_incidents(newest)].concat()
+        let all = self
+            .incidents
+            .iter()
+            .cloned()
+            .chain(self.later_incidents(newest));
+        let is_recovered = |incident: &Incident| {
+            newest
+                .recoveries
+                .iter()
+                .any(|recovery| recovery.closes(incident))
+        };
+        let unaccepted = |incident| {
+            self.accepted
+                .iter()
+                .try_fold(incident, |rest, accepted| accepted.rest_of(rest))
+        };
+        all.filter(|incident| !is_recovered(incident))
+            .filter_map(unaccepted)
+            .collect()
+    }
+
+    /// Returns the recoveries of a point that this prune has not seen.
+    pub(crate) fn later_recoveries(&self, point: &Point) -> Vec<Recovery> {
+        let recoveries = point.recoveries.iter();
+        recoveries
+            .filter(|recovery| recovery.point > self.newest)
+            .cloned()
+            .collect()
     }
 
     /// Returns the numbers of the listed points up to the newest one.
@@ -244,6 +276,12 @@ impl Catalog {
         self.newest_among(&self.listed).await
     }
 
+    /// Returns the losses that users have accepted, and that the points do not show yet.
+    #[doc(hidden)]
+    pub fn confirmations(&self) -> impl Iterator<Item = &Confirmation> {
+        self.pruned.accepted.iter().map(|accepted| &accepted.loss)
+    }
+
     /// Returns the largest holds up to the newest point.
     pub fn largest_holds(&self, newest: &Point) -> Vec<Hold> {
         let mut holds = self.pruned.open_holds(newest);
@@ -267,7 +305,7 @@ impl Catalog {
             || holds.iter().any(|hold| names.matches(&hold.stream)))
     }
 
-    /// Returns the incidents that were not forgotten, oldest first.
+    /// Returns the incidents that are open, oldest first.
     ///
     /// # Errors
     /// If the store can't be read.

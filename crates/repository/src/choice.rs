@@ -122,7 +122,7 @@ pub(crate) fn refuse_newest(incidents: &[Incident], account: Option<&str>) -> Re
     let moment = if account.is_some() { "TIME" } else { "NUMBER" };
     lines.push(format!(
         "use --at last-good for the state before each incident, or choose --at {moment} or --at latest. If the changes were \
-         intended, `lifeboat repo prune --forget STREAM` closes the incidents",
+         intended, `lifeboat accept STREAM` closes the incidents",
     ));
     RepositoryError::Refused(lines.join("\n"))
 }

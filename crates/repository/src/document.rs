@@ -12,8 +12,9 @@ use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::sha256;
 
 /// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
-/// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message.
-const VERSION: u64 = 3;
+/// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message. Version 4 added
+/// recoveries and accepted losses.
+const VERSION: u64 = 4;
 /// The most values in a document. Each needs over 100 bytes of memory.
 const MAX_VALUES: usize = 3_000_000;
 

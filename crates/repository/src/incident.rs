@@ -12,7 +12,7 @@ use time::serde::rfc3339;
 
 use lifeboat_archive::model::count;
 
-/// A stream has lost something. The point before is kept until the incident is forgotten.
+/// A stream has lost something. The point before is kept until the incident is closed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Incident {
@@ -63,6 +63,12 @@ impl Incident {
     /// Whether a restore of the stream needs the choice of a point.
     pub fn is_severe(&self) -> bool {
         self.kind != IncidentKind::Reduced
+    }
+
+    /// Whether it concerns more than consumers.
+    #[doc(hidden)]
+    pub fn has_lost_messages(&self) -> bool {
+        self.is_severe() || self.lost_messages > 0 || self.doubtful_messages > 0
     }
 
     /// Describes it. In the repository of a system, `account` is the location of its account, whose points have other numbers

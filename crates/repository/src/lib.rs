@@ -10,6 +10,7 @@ mod catalog;
 mod chain;
 mod choice;
 mod clients;
+mod closure;
 mod document;
 mod download;
 mod dropping;
@@ -32,6 +33,8 @@ mod verify;
 mod writer;
 
 pub use catalog::{Catalog, Moment};
+#[doc(hidden)]
+pub use closure::Acceptance;
 pub use error::{RepositoryError, Result};
 pub use export::{Export, ExportOptions};
 pub use hold::Hold;

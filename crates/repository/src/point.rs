@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
+use crate::closure::Recovery;
 use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
 use crate::hold::Hold;
@@ -59,6 +60,9 @@ pub struct Point {
     /// The largest holds that no prune has taken over.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) holds: Vec<Hold>,
+    /// The recoveries that no prune has taken over.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) recoveries: Vec<Recovery>,
     /// The number of the point that has the version of each stream.
     pub(crate) streams: BTreeMap<String, u64>,
     /// The streams that have changed.

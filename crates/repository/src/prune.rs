@@ -13,6 +13,7 @@ use time::OffsetDateTime;
 
 use crate::catalog::{Catalog, Moment, Pruned};
 use crate::chain::find_chain;
+use crate::closure::{Acceptance, AcceptedLoss};
 use crate::document::{self, POINTS, PRUNES};
 use crate::dropping::{decide_drops, dropped_states};
 use crate::error::{RepositoryError, Result};
@@ -38,6 +39,9 @@ pub struct PruneOptions {
     pub forget: Option<NameFilter>,
     /// Whether `forget` leaves the [`Hold`]s of these streams. Otherwise it releases them.
     pub keeps_holds: bool,
+    /// What the user has accepted. Unlike `forget`, it releases no [`Hold`].
+    #[doc(hidden)]
+    pub acceptance: Option<Acceptance>,
     /// The first point that stays listed, instead of a time.
     pub keep_from: Option<u64>,
     /// The streams to remove from all points. Backups must no longer select them.
@@ -112,7 +116,8 @@ impl Repository {
             self.check_restorable(&newest, options.is_quick).await?;
         }
         let has_new_holds = !catalog.pruned.later_holds(&newest).is_empty();
-        if (deletes || options.forget.is_some() || has_new_holds) && !options.dry_run {
+        let closes = options.forget.is_some() || options.acceptance.is_some();
+        if (deletes || closes || has_new_holds) && !options.dry_run {
             if deletes {
                 // The decision hides the points at once, also if the store then refuses to delete them.
                 let absent = vec![POINTS.name(0), format!("{DATA}/=absent")];
@@ -229,18 +234,15 @@ async fn decide(
         (options.forget.as_ref()).is_some_and(|names| names.matches(&incident.stream))
             || lost.contains(&(&incident.stream, incident.point))
     };
-    let (forgotten, incidents): (Vec<_>, Vec<_>) = open.iter().cloned().partition(is_forgotten);
-    let is_unasked = |one: &&Incident| {
-        let is_named = options.drop_streams.contains(&one.stream)
-            || (options.forget.as_ref()).is_some_and(|names| names.matches(&one.stream));
-        one.is_severe() && !is_named
-    };
-    if let Some(incident) = forgotten.iter().find(is_unasked) {
-        return Err(RepositoryError::Refused(format!(
-            "{incident}; --drop-history would remove that state, so add --forget {} if it is no longer needed",
-            incident.stream
-        )));
-    }
+    let (mut forgotten, mut incidents): (Vec<_>, Vec<_>) =
+        open.iter().cloned().partition(is_forgotten);
+    check_named(&forgotten, options)?;
+    let acceptance = options.acceptance.clone().unwrap_or_default();
+    forgotten.extend(incidents.extract_if(.., |incident| acceptance.rest_of(incident).is_none()));
+    incidents = incidents
+        .iter()
+        .filter_map(|incident| acceptance.rest_of(incident))
+        .collect();
     let mut holds = earlier.open_holds(newest);
     let is_released = |hold: &mut Hold| {
         !options.keeps_holds
@@ -250,9 +252,9 @@ async fn decide(
                 .is_some_and(|names| names.matches(&hold.stream))
     };
     let released = holds.extract_if(.., is_released).count();
-    if options.forget.is_some() && forgotten.is_empty() && released == 0 {
-        let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
-        return Err(RepositoryError::InvalidInput(reason.into()));
+    let has_no_effect = forgotten.is_empty() && released == 0;
+    if let Some(names) = options.forget.as_ref().filter(|_| has_no_effect) {
+        check_recovered(newest, names)?;
     }
     if holds.iter().any(|hold| hold.point_before < first) {
         holds = end_old_holds(holds, first, catalog.point(first).await?.ended_at);
@@ -274,6 +276,7 @@ async fn decide(
         newest: newest.number,
         incidents,
         holds,
+        accepted: accepted_losses(earlier, newest.number, acceptance),
         dropped: earlier
             .dropped
             .clone()
@@ -282,4 +285,47 @@ async fn decide(
             .collect(),
     };
     Ok((pruned, forgotten))
+}
+
+/// A runbook can forget an incident that its restore has closed already.
+fn check_recovered(newest: &Point, names: &NameFilter) -> Result<()> {
+    let mut recoveries = newest.recoveries.iter();
+    if recoveries.any(|recovery| names.matches(&recovery.stream)) {
+        return Ok(());
+    }
+    let reason = "no stream of this name has an open incident; `lifeboat repo list` shows them";
+    Err(RepositoryError::InvalidInput(reason.into()))
+}
+
+/// A severe incident is closed only on request.
+fn check_named(forgotten: &[Incident], options: &PruneOptions) -> Result<()> {
+    let is_unasked = |incident: &&Incident| {
+        let is_named = options.drop_streams.contains(&incident.stream)
+            || (options.forget.as_ref()).is_some_and(|names| names.matches(&incident.stream));
+        incident.is_severe() && !is_named
+    };
+    match forgotten.iter().find(is_unasked) {
+        Some(incident) => Err(RepositoryError::Refused(format!(
+            "{incident}; --drop-history would remove that state, so add --forget {} if it is no longer needed",
+            incident.stream
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// An accepted loss is needed until a point has recorded it. But points keep a lost position for as long as the consumer lacks it.
+fn accepted_losses(earlier: &Pruned, newest: u64, acceptance: Acceptance) -> Vec<AcceptedLoss> {
+    let is_needed =
+        |accepted: &&AcceptedLoss| accepted.point == newest || accepted.loss.is_of_position();
+    let added = acceptance.losses.into_iter().map(|loss| AcceptedLoss {
+        point: newest,
+        loss,
+    });
+    earlier
+        .accepted
+        .iter()
+        .filter(is_needed)
+        .cloned()
+        .chain(added)
+        .collect()
 }

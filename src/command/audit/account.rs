@@ -1,8 +1,8 @@
 //! `audit`: reports what an account would lose if a node failed.
 
-use super::confirm::{AuditedAccount, suggest_confirmation, warn_of_unused_patterns};
-use super::result::{finish, rules_of};
+use super::result::{findings_of, finish, report_accepted, rules_of};
 use crate::cli::Audit;
+use crate::command::accept::{AuditedAccount, Recorder};
 use crate::command::output::start_output;
 use crate::command::report_files::MetricsFile;
 use crate::command::saved::Sources;
@@ -11,9 +11,7 @@ use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{
-    Absence, Facts, SavedAccount, check, check_room, check_system, observe,
-};
+use lifeboat_engine::audit::{Absence, Facts, SavedAccount, check_room, check_system, observe};
 use lifeboat_engine::backup::Progress as _;
 use lifeboat_engine::jetstream::{ConnectSettings, Connection};
 
@@ -73,7 +71,7 @@ pub(super) async fn run(
         return Err(Failure::new(Exit::Usage, names.no_match_message(&all)));
     }
     let rules = rules_of(options);
-    let findings = check(&facts, &rules);
+    let findings = findings_of(&facts, &rules, None, options);
     let view = AuditView {
         facts: &facts,
         findings: &findings,
@@ -94,22 +92,17 @@ async fn compare(
     saved.found.allow_deletions(None, &options.allow_deletions);
     let mut absences = saved.compare(connection, facts).await;
     facts.skip_storage_limits();
-    warn_of_unused_patterns(options, |patterns| {
-        absences
-            .iter()
-            .any(|absence| absence.has_stream_among(None, patterns))
-    });
     if !options.confirm.is_empty() {
+        let origin = connection.account_origin().await?;
         let account = AuditedAccount {
-            name: None,
-            origin: connection.account_origin().await?,
+            name: origin.account.as_deref(),
+            origin: origin.clone(),
             saved: &saved,
         };
-        account.confirm(&mut absences, options).await?;
+        let mut recorder = Recorder::new(&options.confirm, &options.backups);
+        recorder.record(&account, &mut absences).await?;
+        report_accepted(&recorder);
     }
     absences.retain(|absence| !absence.is_dismissed(None, &options.dismiss));
-    if !absences.is_empty() {
-        suggest_confirmation(options);
-    }
     Ok(absences)
 }

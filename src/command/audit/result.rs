@@ -4,12 +4,14 @@ use time::OffsetDateTime;
 
 use crate::cli::Audit;
 use crate::command::Outcome;
+use crate::command::accept::Recorder;
 use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
 use crate::compat::backup_output::AUDIT;
 use crate::exit::Exit;
 use crate::report::AuditReport;
-use lifeboat_engine::audit::{Rules, Severity};
+use crate::ui;
+use lifeboat_engine::audit::{Facts, Finding, Rules, Severity, allow_single_replicas, check};
 
 pub(super) fn rules_of(options: &Audit) -> Rules {
     Rules {
@@ -18,6 +20,23 @@ pub(super) fn rules_of(options: &Audit) -> Rules {
         max_lag: options.max_lag,
         max_last_seen: options.max_last_seen,
     }
+}
+
+/// Returns the findings of an account.
+pub(super) fn findings_of(
+    facts: &Facts,
+    rules: &Rules,
+    account: Option<&str>,
+    options: &Audit,
+) -> Vec<Finding> {
+    let mut findings = check(facts, rules);
+    allow_single_replicas(&mut findings, account, &options.allow_single_replica);
+    findings
+}
+
+pub(super) fn report_accepted(recorder: &Recorder<'_>) {
+    recorder.lines().for_each(|line| ui::status(&line));
+    recorder.warn();
 }
 
 pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {

@@ -2,25 +2,20 @@
 
 use futures_util::future::OptionFuture;
 
-use super::confirm::{AuditedAccount, suggest_confirmation, warn_of_unused_patterns};
-use super::result::{finish, rules_of};
+use super::result::{findings_of, finish, report_accepted, rules_of};
 use crate::cli::Audit;
+use crate::command::accept::Recorder;
 use crate::command::report_files::MetricsFile;
 use crate::command::saved::{Incidents, Sources};
+use crate::command::target::SystemTarget;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_engine::audit::{SystemAudit, audit_system, check};
-use lifeboat_engine::jetstream::ConnectSettings;
-use lifeboat_engine::system::SystemConnection;
+use lifeboat_engine::audit::audit_system_with;
 
-pub(super) async fn run(
-    options: &Audit,
-    settings: &ConnectSettings,
-    metrics: MetricsFile,
-) -> Outcome {
-    let system = SystemConnection::open(settings, None).await?;
+pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: MetricsFile) -> Outcome {
+    let system = &target.system;
     let filter = SystemFilter::from(NameFilter::from(&options.names));
     let sources = Sources::new(&options.backups, &options.repo, options.output.no_progress);
     let mut backups = OptionFuture::from(
@@ -29,10 +24,11 @@ pub(super) async fn run(
     .await
     .transpose()?;
     if let Some(backups) = &mut backups {
-        backups.dismiss(&system, &options.dismiss);
-        backups.allow_deletions(&system, &options.allow_deletions);
+        backups.dismiss(system, &options.dismiss);
+        backups.allow_deletions(system, &options.allow_deletions);
     }
-    let mut audit = audit_system(&system, &filter, backups.as_ref()).await?;
+    let logins = target.log_in(backups.as_ref()).await;
+    let mut audit = audit_system_with(system, &logins, &filter, backups.as_ref()).await?;
     if filter.streams.has_patterns()
         && audit
             .accounts
@@ -44,31 +40,17 @@ pub(super) async fn run(
             "no stream of any account matches the selected names",
         ));
     }
-    warn_of_unused_patterns(options, |patterns| has_absence(&audit, patterns));
+    if let Some(backups) = &backups {
+        let mut recorder = Recorder::new(&options.confirm, &options.backups);
+        recorder
+            .record_system(&mut audit, backups, &system.origin())
+            .await?;
+        report_accepted(&recorder);
+    }
     for (name, account) in &mut audit.accounts {
-        if let Some(saved) = backups
-            .as_ref()
-            .and_then(|backups| backups.accounts.get(&account.id))
-        {
-            let mut origin = system.origin();
-            origin.account = Some(account.id.clone());
-            let audited = AuditedAccount {
-                name: Some(name),
-                origin,
-                saved,
-            };
-            Box::pin(audited.confirm(&mut account.absences, options)).await?;
-        }
         account
             .absences
-            .retain(|one| !one.is_dismissed(Some(name), &options.dismiss));
-    }
-    if audit
-        .accounts
-        .values()
-        .any(|account| !account.absences.is_empty())
-    {
-        suggest_confirmation(options);
+            .retain(|absence| !absence.is_dismissed(Some(name), &options.dismiss));
     }
     let rules = &rules_of(options);
     let facts = || {
@@ -76,7 +58,14 @@ pub(super) async fn run(
             .into_iter()
             .chain(audit.accounts.values().map(|one| &one.facts))
     };
-    let findings = Vec::from_iter(facts().map(|facts| check(facts, rules)));
+    let names = [None]
+        .into_iter()
+        .chain(audit.accounts.keys().map(|name| Some(name.as_str())));
+    let findings = Vec::from_iter(
+        facts()
+            .zip(names)
+            .map(|(facts, name)| findings_of(facts, rules, name, options)),
+    );
     let views = Vec::from_iter(facts().zip(&findings).map(|(facts, findings)| AuditView {
         facts,
         findings,
@@ -87,13 +76,4 @@ pub(super) async fn run(
         options,
         metrics,
     )
-}
-
-fn has_absence(audit: &SystemAudit, patterns: &[glob::Pattern]) -> bool {
-    audit.accounts.iter().any(|(name, account)| {
-        account
-            .absences
-            .iter()
-            .any(|absence| absence.has_stream_among(Some(name), patterns))
-    })
 }

@@ -11,7 +11,8 @@ use crate::command::interrupt::supervise;
 use crate::command::output::{
     print_result, report_missing, report_notes, start_output, with_notes,
 };
-use crate::command::repo_source::{open_system, work_directory};
+use crate::command::repo_place::open_system;
+use crate::command::repo_source::work_directory;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome, interruption};
 use crate::exit::Exit;

@@ -1,29 +1,39 @@
 //! `info`: summarizes the content of a backup.
 
+use std::path::PathBuf;
+
 use serde_json::json;
 
-use crate::cli::Info;
-use crate::command::Outcome;
+use crate::cli::{Info, Location, Repo, RepoList};
 use crate::command::offline::{read_store_keys, run_with_progress};
 use crate::command::output::{
     print_result, report_missing, report_notes, start_output, with_notes,
 };
+use crate::command::saved::is_any_repository;
+use crate::command::{Outcome, repo};
 use crate::compat::backup_output;
 use crate::exit::Exit;
 use crate::model::quote_path;
+use crate::report::CollectedBackup;
 use crate::{report, ui};
 use lifeboat_archive::files::is_system_backup;
 use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, SystemFiles, inspect, inspect_account, read_notes, verify_system,
+    AccountFiles, BackupFiles, OfflineError, SystemFiles, backups_inside, inspect, inspect_account,
+    open_streams, read_notes, verify_system,
 };
 use lifeboat_archive::{Level, Severity};
 
 pub(crate) async fn run(options: Info) -> Outcome {
     start_output(&options.output);
-    if is_system_backup(&options.backup) {
+    let backups = backups_inside(&options.backup);
+    if is_any_repository(&options.backup) {
+        return show_repository(&options).await;
+    } else if is_system_backup(&options.backup) {
         return show_system(&options).await;
     } else if AccountFiles::is_account(&options.backup) {
         return show_account(&options).await;
+    } else if !backups.is_empty() {
+        return show_collection(&options, backups).await;
     }
     let keys = read_store_keys(&options.keys, None)?;
     let backup = options.backup.clone();
@@ -59,6 +69,71 @@ pub(crate) async fn run(options: Info) -> Outcome {
         Some(Severity::Missing) => Exit::Incomplete,
         Some(Severity::Note) | None => Exit::Done,
     })
+}
+
+async fn show_repository(options: &Info) -> Outcome {
+    let list = RepoList {
+        location: Location {
+            repo: options.backup.display().to_string(),
+        },
+        at: None,
+        stream: None,
+        limit: RepoList::DEFAULT_LIMIT,
+        json: options.output.json,
+    };
+    Box::pin(repo::run(Repo::List(list))).await
+}
+
+/// Lists a directory of backups by their records, and reads no archive.
+async fn show_collection(options: &Info, paths: Vec<PathBuf>) -> Outcome {
+    let read =
+        move |_| Ok::<_, OfflineError>(Vec::from_iter(paths.into_iter().map(describe_backup)));
+    let backups = run_with_progress("reading", options.output.no_progress, read).await?;
+    print_result(
+        options.output.json,
+        || json!({ "backups": backups }),
+        || report::collection_text(&backups),
+    )?;
+    Ok(Exit::Done)
+}
+
+fn describe_backup(path: PathBuf) -> CollectedBackup {
+    let mut backup = CollectedBackup {
+        path,
+        ..CollectedBackup::default()
+    };
+    backup.error = add_content(&mut backup)
+        .err()
+        .map(|error| error.to_string());
+    backup
+}
+
+fn add_content(backup: &mut CollectedBackup) -> Result<(), OfflineError> {
+    let mut accounts = vec![backup.path.clone()];
+    if is_system_backup(&backup.path) {
+        let record = SystemFiles::open(&backup.path)?.record;
+        let directories = record
+            .accounts
+            .into_values()
+            .filter_map(|account| account.directory);
+        accounts = directories.map(|name| backup.path.join(name)).collect();
+        backup.began_at = Some(record.began_at);
+    }
+    for path in accounts {
+        let account = AccountFiles::open(&path)?;
+        let began_at = account
+            .record
+            .as_ref()
+            .map(|record| record.began_at.clone());
+        backup.began_at = backup.began_at.take().or(began_at);
+        for files in open_streams(&account)?.0.values() {
+            let state = files.state().unwrap_or_default();
+            backup.streams += 1;
+            backup.messages = backup.messages.saturating_add(state.messages);
+            backup.bytes = backup.bytes.saturating_add(state.bytes);
+        }
+    }
+    Ok(())
 }
 
 async fn show_system(options: &Info) -> Outcome {

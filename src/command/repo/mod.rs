@@ -2,9 +2,12 @@
 
 mod account;
 mod system;
+mod totals;
 
 use super::Outcome;
-use crate::cli::Repo;
+use super::repo_place::StreamPlace;
+use crate::cli::{Location, Repo, RepoList};
+use crate::ui;
 pub(super) use account::cut_off;
 pub(super) use system::prune_system;
 
@@ -22,7 +25,10 @@ pub(super) async fn run(command: Repo) -> Outcome {
         return outcome;
     }
     match &command {
-        Repo::List(options) if options.stream.is_none() => system::list(options).await,
+        Repo::List(options) => match &options.stream {
+            Some(name) => list_stream(options, name).await,
+            None => system::list(options).await,
+        },
         Repo::Verify(options) => system::verify(options).await,
         Repo::Export(options) => system::export(options).await,
         Repo::Prune(options)
@@ -33,6 +39,21 @@ pub(super) async fn run(command: Repo) -> Outcome {
             system::prune(options).await
         }
         // These options concern one account, and the error says where its repository is.
-        Repo::List(_) | Repo::Prune(_) => outcome,
+        Repo::Prune(_) => outcome,
     }
+}
+
+/// Lists the points of the stream's account.
+async fn list_stream(options: &RepoList, name: &str) -> Outcome {
+    let place = StreamPlace::find(&options.location.repo, name, options.at).await?;
+    ui::status(&format!("note: these are the points of {}", place.location));
+    let options = RepoList {
+        location: Location {
+            repo: place.location,
+        },
+        at: place.moment,
+        stream: Some(place.stream),
+        ..*options
+    };
+    account::list(&options).await
 }

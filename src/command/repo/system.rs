@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
+use bytesize::ByteSize;
 use lifeboat_repository::{PruneOptions, Repository, RepositoryError, SystemRepository};
 use serde_json::{Map, Value, json};
 
 use super::account::{cut_off_after, result_of};
+use super::totals::AccountPoints;
 use crate::cli::{RepoExport, RepoList, RepoPrune, RepoVerify};
 use crate::command::offline::run_with_progress;
 use crate::command::output::{print_result, report_missing, report_notes};
-use crate::command::repo_source::{export_system, open_system};
+use crate::command::repo_place::open_system;
+use crate::command::repo_source::export_system;
 use crate::command::{Failure, Outcome, worst_exit};
 use crate::exit::Exit;
 use crate::{report, ui};
@@ -24,14 +27,26 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
         repository.numbers().await?,
     );
     numbers.remove_range(last.number + 1..);
+    let mut account_points = AccountPoints::default();
     let (mut lines, mut points, mut accounts) = (Vec::new(), Vec::new(), Map::new());
     for number in Vec::from_iter(numbers.iter().rev().take(options.limit as usize))
         .into_iter()
         .rev()
     {
         let point = repository.point(number).await?;
-        lines.push(report::system_point_text(&point));
-        points.push(report::system_point_json(&point));
+        let totals = account_points.sum_up(&repository, &point).await?;
+        lines.push(format!(
+            "{}; {}, {} added, {}",
+            report::system_point_text(&point),
+            count(totals.messages, "message"),
+            totals.added_messages,
+            ByteSize::b(totals.added_bytes)
+        ));
+        let mut json = report::system_point_json(&point);
+        json["messages"] = totals.messages.into();
+        json["added_messages"] = totals.added_messages.into();
+        json["added_bytes"] = totals.added_bytes.into();
+        points.push(json);
     }
     for (id, name, location) in repository.accounts(&last) {
         let incidents = Repository::open(&location)

@@ -19,11 +19,12 @@ use crate::report::{
 use crate::ui::{self, AccountBars};
 use lifeboat_engine::backup::{
     AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists,
-    SurvivingCopies, plan_account, plan_lost_streams, restore_account,
+    SurvivingCopies, plan_account_with, plan_lost_streams, restore_account,
 };
 
 pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     let can_draw = start_output(&options.output);
+    let newer_messages = stream::newer_messages_of(&options.restore)?;
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
     let connection = connect::open(&options.connect).await?;
@@ -48,7 +49,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         };
         plan_lost_streams(&connection, &source.path, &account, copies)
     } else {
-        plan_account(&connection, &source.path, &account).boxed()
+        plan_account_with(&connection, &source.path, &account, newer_messages)
     };
     let plan = tokio::select! {
         plan = planning => plan.inspect_err(|error| report_denial(&connection, error))?,

@@ -1,6 +1,7 @@
 //! `restore`.
 
 pub(super) mod account;
+pub(super) mod consumer;
 mod permissions;
 pub(super) mod stream;
 pub(super) mod system;

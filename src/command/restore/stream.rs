@@ -16,13 +16,14 @@ use crate::exit::Exit;
 use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_engine::backup::{
-    BackupError, IfExists, Overrides, Progress as _, RestoreOptions, RestorePlan, RestoreSummary,
-    parse_setting, plan_restore, restore_as_planned,
+    BackupError, IfExists, NewerMessages, Overrides, Progress as _, RestoreOptions, RestorePlan,
+    RestoreSummary, parse_setting, plan_restore_with, restore_as_planned,
 };
 use lifeboat_engine::jetstream::{Connection, RestoreTuning};
 
 pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let can_draw = start_output(&options.output);
+    let newer_messages = newer_messages_of(&options.restore)?;
     let config = read_stream_config(options.config.as_deref())?;
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
@@ -42,7 +43,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         progress.phase("reading", None);
     }
     let planned = tokio::select! {
-        planned = plan_restore(&connection, &source.path, &restore_options) => planned,
+        planned = plan_restore_with(&connection, &source.path, &restore_options, newer_messages) => planned,
         () = stop.clone() => Err(BackupError::Interrupted),
     };
     let (backup, plan) = planned.inspect_err(|error| {
@@ -93,6 +94,25 @@ fn report_summary(summary: &RestoreSummary) -> Exit {
     report_missing(&summary.missing)
 }
 
+pub(super) fn if_exists_of(action: &str) -> IfExists {
+    match action {
+        "skip" => IfExists::Skip,
+        "replace" => IfExists::Replace,
+        _ => IfExists::Fail,
+    }
+}
+
+pub(super) fn newer_messages_of(args: &RestoreArgs) -> Result<NewerMessages, Failure> {
+    match (args.keep_newer, if_exists_of(&args.if_exists)) {
+        (false, _) => Ok(NewerMessages::Leave),
+        (true, IfExists::Replace) => Ok(NewerMessages::Keep),
+        (true, IfExists::Fail | IfExists::Skip) => Err(Failure::new(
+            Exit::Usage,
+            "--keep-newer requires --if-exists replace",
+        )),
+    }
+}
+
 pub(crate) fn restore_options(
     connection: &Connection,
     args: &RestoreArgs,
@@ -103,11 +123,7 @@ pub(crate) fn restore_options(
             tags: args.tag.clone(),
             ..overrides(&args.overrides)?
         },
-        if_exists: match &*args.if_exists {
-            "skip" => IfExists::Skip,
-            "replace" => IfExists::Replace,
-            _ => IfExists::Fail,
-        },
+        if_exists: if_exists_of(&args.if_exists),
         every_replica: !args.overrides.compare_leader,
         keep_old: args.keep_old.clone(),
         tuning: args.chunk_size.map(|chunk_bytes| RestoreTuning {

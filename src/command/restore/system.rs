@@ -5,7 +5,7 @@ use glob::Pattern;
 
 use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
 use super::permissions::report_permissions;
-use super::stream::restore_options;
+use super::stream::{newer_messages_of, restore_options};
 use crate::cli::RestoreSystem;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
@@ -17,7 +17,8 @@ use crate::ui::{self, AccountBars};
 use lifeboat_archive::offline::SystemFiles;
 use lifeboat_engine::backup::{BackupError, IfExists, MissingPermissions};
 use lifeboat_engine::system::{
-    SystemConnection, SystemPlan, SystemRestoreOptions, plan_system, restore_system,
+    SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
+    restore_system,
 };
 
 pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
@@ -71,21 +72,28 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         || source.add_to(system_restore_json(&summary, &record)),
         || system_restore_text(&summary),
     )?;
+    Ok(source.exit(report_accounts(&summary, &record.missing)))
+}
+
+/// Prints the notes and the failures of a restore, and what its backup lacks. Returns the exit code.
+fn report_accounts(summary: &SystemRestoreSummary, missing: &[String]) -> Exit {
     report_notes(&summary.notes);
+    if !missing.is_empty() {
+        ui::status(
+            "note: the next lines say what the backup lacked when it was taken, not what is wrong now",
+        );
+    }
     let mut exits = vec![
-        report_missing(&record.missing),
+        report_missing(missing),
         exit_of_not_restorable(&summary.not_restorable),
     ];
-    exits.extend(
-        summary
-            .accounts
-            .iter()
-            .map(|(name, one)| report_summary(&format!("account {name}: "), one)),
-    );
+    for (name, account) in &summary.accounts {
+        exits.push(report_summary(&format!("account {name}: "), account));
+    }
     for (name, error) in &summary.not_restorable {
         ui::status(&format!("not restored: account {name}: {error}"));
     }
-    Ok(source.exit(worst_exit(exits)))
+    worst_exit(exits)
 }
 
 async fn open_source(
@@ -96,6 +104,7 @@ async fn open_source(
     (options.filter, options.jobs) = ((&arguments.names).into(), arguments.jobs.into());
     (options.all_or_nothing, options.only_jwts) = (arguments.all_or_nothing, arguments.only_jwts);
     options.stream = restore_options(system.connection(), &arguments.restore)?;
+    options.newer_messages = newer_messages_of(&arguments.restore)?;
     if arguments.resume {
         options.stream.if_exists = IfExists::Skip;
     }

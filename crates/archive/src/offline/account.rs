@@ -250,7 +250,7 @@ impl AccountFiles {
 /// Rejects a directory that has more than one backup of one account.
 pub(super) fn check_no_collection(path: &Path) -> Result<()> {
     let reason = if files::is_repository(path) || files::is_system_repository(path) {
-        "it is a repository; use --repo, or `lifeboat repo`"
+        "it is a repository; `lifeboat repo list --repo` shows its points, and restores take it with --repo"
     } else if files::is_system_backup(path) {
         "it is the backup of a system; use `lifeboat restore system`, or name the directory of one account in it"
     } else if let backups @ [_, ..] = &*backups_inside(path) {
@@ -262,7 +262,8 @@ pub(super) fn check_no_collection(path: &Path) -> Result<()> {
 }
 
 /// Lists the backups of accounts and systems in a directory that is no backup itself, such as one for each night.
-fn backups_inside(path: &Path) -> Vec<PathBuf> {
+#[doc(hidden)]
+pub fn backups_inside(path: &Path) -> Vec<PathBuf> {
     if files::has_stream(path) || AccountFiles::is_account(path) {
         return Vec::new();
     }

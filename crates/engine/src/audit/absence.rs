@@ -9,6 +9,7 @@ use super::backups::Backup;
 use super::confirmation::{Confirmation, Extent};
 use super::dismissal::is_dismissed;
 use super::finding::Severity;
+use crate::continuity::concealed;
 use lifeboat_archive::model::Origin;
 
 /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
@@ -91,12 +92,6 @@ pub struct Absence {
 }
 
 impl Absence {
-    /// Whether a pattern matches its stream, alone or after `ACCOUNT/`.
-    #[doc(hidden)]
-    pub fn has_stream_among(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
-        is_dismissed(account, &self.stream, patterns)
-    }
-
     /// Describes an absence. That of a stream is critical, and the others are warnings.
     pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
         Self {
@@ -144,19 +139,33 @@ impl Absence {
             consumer: self.consumer.clone(),
             extent: self.extent(),
             messages: self.messages,
+            ack_floor: None,
             until: self.shown_until?,
+        })
+    }
+
+    /// Like [`Self::confirmation`], for a repository.
+    #[doc(hidden)]
+    pub fn confirmation_in_repository(&self, account: &Origin) -> Option<Confirmation> {
+        Some(Confirmation {
+            ack_floor: self.ack_floor,
+            ..self.confirmation(account)?
         })
     }
 
     /// The confirmations have to be those of its stream.
     pub(super) fn is_confirmed(&self, confirmations: &[Confirmation]) -> bool {
         confirmations.iter().any(|confirmation| {
-            confirmation.consumer == self.consumer
-                && confirmation.messages.is_none()
-                && confirmation.extent >= self.extent()
-                && self
-                    .shown_until
-                    .is_some_and(|time| time <= confirmation.until)
+            let is_in_time = self
+                .shown_until
+                .is_some_and(|time| time <= confirmation.until);
+            let is_same_position =
+                self.ack_floor.is_some() && self.ack_floor == confirmation.ack_floor;
+            let names = [&confirmation.consumer, &self.consumer];
+            let [confirmed, absent] = names.map(|name| name.as_deref().map(concealed));
+            confirmed == absent
+                && confirmation.covers(self.extent(), None)
+                && (is_in_time || is_same_position)
         })
     }
 

@@ -11,6 +11,7 @@ use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
 use super::collect::{report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
+use super::logins::LoginLosses;
 use super::obstacles::describe_hidden_obstacles;
 use super::omission::REGROWN;
 use super::reader::{Reader, SystemView};
@@ -68,11 +69,13 @@ pub async fn audit_system(
     filter: &SystemFilter,
     backups: Option<&SystemBackups>,
 ) -> Result<SystemAudit, RequestError> {
-    audit_system_boxed(system, filter, backups).await
+    audit_system_with(system, &BTreeMap::new(), filter, backups).await
 }
 
-fn audit_system_boxed<'a>(
+/// Like [`audit_system`]. The `logins`, by the ids of their accounts, also compare messages with the backups.
+pub fn audit_system_with<'a>(
     system: &'a SystemConnection,
+    logins: &'a BTreeMap<String, Connection>,
     filter: &'a SystemFilter,
     backups: Option<&'a SystemBackups>,
 ) -> BoxFuture<'a, Result<SystemAudit, RequestError>> {
@@ -89,14 +92,22 @@ fn audit_system_boxed<'a>(
             for (name, account) in &mut audit.accounts {
                 let id = &account.id.clone();
                 let selected = filter.streams_of(id, name).unwrap_or_default();
+                let login = logins.get(id).zip(backups.accounts.get(id));
+                let streams = login.map(|_| account.facts.streams.clone());
                 let absences = compare_with_backups(
                     (&system.connection, survey),
                     (id, name, &selected),
                     backups,
-                    false,
+                    login.is_some(),
                     &mut account.facts,
                 );
                 account.absences = absences.await;
+                if let Some(((login, saved), streams)) = login.zip(streams) {
+                    let is_compared = |name: &str| selected.matches(name);
+                    let losses = LoginLosses::read(login, streams, &saved.found, is_compared).await;
+                    let unchecked = losses.add_to(&mut account.absences);
+                    account.facts.unchecked.extend(unchecked);
+                }
                 account.withhold_absences(id, survey, health);
             }
         }
@@ -109,6 +120,13 @@ fn audit_system_boxed<'a>(
             )),
         }
         if let Some(backups) = backups {
+            let mut accounts = audit.accounts.values();
+            let is_unread = |account: &AccountAudit| {
+                !account.facts.streams.is_empty() && !logins.contains_key(&account.id)
+            };
+            if logins.is_empty() || accounts.any(is_unread) {
+                facts.skip_check(format!("streams that {REGROWN}, because the system account reads no messages; add a --context for each account"));
+            }
             let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
             backups.note_unsaved_accounts(survey, is_selected, facts);
             if survey.streams.is_empty() && backups.is_empty() && !backups.shows_unused_system() {
@@ -260,7 +278,6 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
         .chain(describe_hidden_obstacles(survey))
         .for_each(|what| facts.skip_check(what));
     if backups.is_some() {
-        facts.skip_check(format!("streams that {REGROWN}, because the system account reads no messages; audit an account with its own login for these"));
         facts.skip_storage_limits();
     } else {
         facts.skip_check("backups; use --backups to check them");

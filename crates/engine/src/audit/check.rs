@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use super::backups::Backup;
 use super::coverage::{BackupCoverage, age, coverage, messages_since};
+use super::dismissal::is_dismissed;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::replica_counts::Agreement;
 use super::rules::Rules;
 use super::text::{names, size, span_text};
 use super::{check_consumers, check_regions, check_servers, check_upstreams};
+use crate::continuity::first_time_ns;
 use crate::jetstream::PeerInfo;
-use lifeboat_archive::model::count;
+use lifeboat_archive::model::{count, parse_time_ns};
 
 /// Checks the collected state. The worst findings come first.
 pub fn check(facts: &Facts, rules: &Rules) -> Vec<Finding> {
@@ -40,6 +42,22 @@ pub fn check(facts: &Facts, rules: &Rules) -> Vec<Finding> {
     findings
 }
 
+/// Turns the warnings about the single replicas of matching streams into notes. Without a backup, such a finding stays critical.
+pub fn allow_single_replicas(
+    findings: &mut [Finding],
+    account: Option<&str>,
+    patterns: &[glob::Pattern],
+) {
+    for finding in &mut *findings {
+        let is_allowed =
+            (finding.stream.as_ref()).is_some_and(|stream| is_dismissed(account, stream, patterns));
+        if is_allowed && finding.kind == Kind::R1Stream && finding.severity == Severity::Warning {
+            finding.severity = Severity::Note;
+        }
+    }
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+}
+
 struct StreamCheck<'a> {
     stream: &'a StreamFacts,
     coverage: BackupCoverage<'a>,
@@ -60,6 +78,29 @@ impl StreamCheck<'_> {
             with
         } else {
             without
+        }
+    }
+
+    /// A new stream has until the maximum age for its first backup. Its first message shows the age of a restored stream.
+    fn severity_of_only_copy(&self) -> Severity {
+        let is_new = self.stream.info.as_ref().is_some_and(|info| {
+            let created_ns = info.created.as_deref().and_then(parse_time_ns);
+            let first_ns = first_time_ns(info).filter(|_| info.state.messages > 0);
+            let began_ns =
+                created_ns.map(|created_ns| created_ns.min(first_ns.unwrap_or(created_ns)));
+            began_ns
+                .zip(self.rules.max_age)
+                .is_some_and(|(began_ns, max_age)| {
+                    self.rules
+                        .now
+                        .unix_timestamp_nanos()
+                        .abs_diff(began_ns.into())
+                        < max_age.as_nanos()
+                })
+        });
+        match self.coverage == BackupCoverage::None && is_new {
+            true => Severity::Warning,
+            false => self.severity_by_backup(Severity::Warning, Severity::Critical),
         }
     }
 
@@ -127,8 +168,12 @@ impl StreamCheck<'_> {
                     "only copy is in the memory of {place}: lost when its server stops; {}",
                     self.data_at_risk()
                 );
-                let severity = self.severity_by_backup(Warning, Critical);
-                self.report(severity, Kind::MemoryStream, node, detail);
+                self.report(
+                    self.severity_of_only_copy(),
+                    Kind::MemoryStream,
+                    node,
+                    detail,
+                );
             }
             (1, false) => {
                 let note = check_servers::sync_note(self.facts, node);
@@ -136,8 +181,7 @@ impl StreamCheck<'_> {
                     "only copy is on {place}: lost with its disk; {}{note}",
                     self.data_at_risk()
                 );
-                let severity = self.severity_by_backup(Warning, Critical);
-                self.report(severity, Kind::R1Stream, node, detail);
+                self.report(self.severity_of_only_copy(), Kind::R1Stream, node, detail);
             }
             (_, true) => {
                 let holders = names(stream.holders(), "unknown nodes");
@@ -231,6 +275,18 @@ impl StreamCheck<'_> {
         };
         let leader = stream.leader().unwrap_or_default();
         for node in stream.comparison.nodes(Agreement::Unequal) {
+            if stream.comparison.is_fork(node) {
+                let detail = format!(
+                    "its replica on {node} begins with another message than the leader on {leader}, at the same sequence, so readers get different content; run `lifeboat triage`"
+                );
+                self.report(
+                    Severity::Critical,
+                    Kind::ReplicaDivergence,
+                    Some(node),
+                    detail,
+                );
+                continue;
+            }
             let mut followers = stream.followers().iter();
             let is_reported =
                 followers.any(|peer| peer.name == node && (peer.offline || !peer.current));

@@ -14,7 +14,7 @@ use lifeboat_archive::model::SystemFilter;
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
 const EXPIRED: &str =
     "its JWT has expired, so no client reaches its streams; delete nothing, and push a new one";
-const LOST: &str = "the servers lack its JWT, which the newest backup has; run `lifeboat triage`, or pass --dismiss 'NAME/*' if you have deleted it";
+const LOST: &str = "the servers lack its JWT, which the newest backup has; run `lifeboat triage`, or pass --accept 'NAME/*' if you have deleted it";
 
 /// `names` are those of the accounts that have JetStream or had it, by id.
 pub(super) async fn check_jwts(

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use crate::continuity::concealed;
 use lifeboat_archive::files;
 use lifeboat_archive::model::{Origin, decode_text};
 use lifeboat_archive::offline::OfflineError;
@@ -15,9 +16,10 @@ const FILE: &str = ".lifeboat-confirmed.json";
 const VERSION: u64 = 1;
 
 /// How much of a stream or a consumer is gone. A confirmation covers no larger extent.
+#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Extent {
+pub enum Extent {
     Part,
     Most,
     Whole,
@@ -34,9 +36,40 @@ pub struct Confirmation {
     /// The number of deleted messages, if a later audit counts the same. A larger loss is then reported again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) messages: Option<u64>,
+    /// The position that a consumer has lost. Only repositories store it, because their later points keep that position.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) ack_floor: Option<u64>,
     /// The time of the last backup from before the deletion.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,
+}
+
+impl Confirmation {
+    pub fn stream(&self) -> &str {
+        &self.stream
+    }
+
+    pub fn consumer(&self) -> Option<&str> {
+        self.consumer.as_deref()
+    }
+
+    pub fn is_of_position(&self) -> bool {
+        self.ack_floor.is_some()
+    }
+
+    /// Whether a loss is no larger than the confirmed one. `messages` is not set if they were not counted.
+    pub fn covers(&self, extent: Extent, messages: Option<u64>) -> bool {
+        extent <= self.extent
+            && self
+                .messages
+                .is_none_or(|confirmed| messages.is_some_and(|lost| lost <= confirmed))
+    }
+}
+
+/// Whether two names are of one consumer. An encrypted repository has only a digest of each name.
+#[doc(hidden)]
+pub fn is_same_consumer(name: &str, other: &str) -> bool {
+    concealed(name) == concealed(other)
 }
 
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use lifeboat_archive::model::{Identity, Origin, parse_time_ns};
 
 use super::backups::{AccountBackups, Backup};
 use super::confirmation::{Confirmation, Extent};
-use crate::jetstream::{option_words, quote};
+use crate::jetstream::quote;
 
 /// Whether a pattern matches a stream or a consumer, alone or after `ACCOUNT/`.
 pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[Pattern]) -> bool {
@@ -20,14 +20,13 @@ pub(crate) fn is_account_dismissed(name: &str, patterns: &[Pattern]) -> bool {
     (patterns.iter()).any(|one| one.as_str().contains('/') && one.matches(&format!("{name}/")))
 }
 
-/// Returns the option that accepts what a stream has lost of a backup, and no later loss.
-pub(crate) fn dismissal_of(stream: &str, backup: &Backup) -> String {
-    let words = option_words("--dismiss", &dismissal_pattern(stream, backup));
-    Vec::from_iter(words.iter().map(|word| quote(word))).join(" ")
-}
-
-pub(crate) fn dismissal_pattern(stream: &str, backup: &Backup) -> String {
-    format!("{}@{}", Pattern::escape(stream), backup.taken_at_text())
+/// Returns the end of a finding about a stream or a consumer, such as `shop/ORDERS/worker`.
+#[doc(hidden)]
+pub fn acceptance_of(name: &str) -> String {
+    format!(
+        "if that was intended, run `lifeboat accept {}`",
+        quote(&Pattern::escape(name))
+    )
 }
 
 impl AccountBackups {

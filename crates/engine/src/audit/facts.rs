@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::backups::Backups;
 use super::omission::STORAGE_LIMITS;
-use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
+use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
 
 use super::upstreams::Upstream;
 use crate::continuity::rules_of;
@@ -204,5 +204,10 @@ impl StreamFacts {
             .iter()
             .map(|(node, replica)| (node.clone(), align_expiry(&rules, *replica, *led).state));
         self.comparison.add(leader, &followers, &aligned.collect());
+        let forks = replicas
+            .iter()
+            .filter(|(node, replica)| followers.contains(node) && is_fork(**replica, *led));
+        self.comparison
+            .set_forks(forks.map(|(node, _)| node.clone()).collect());
     }
 }

@@ -23,6 +23,7 @@ mod coverage;
 mod dismissal;
 mod facts;
 mod finding;
+mod logins;
 mod obstacles;
 mod omission;
 mod pair;
@@ -50,19 +51,26 @@ pub(crate) use absences::{Lack, describe_lacks};
 pub(crate) use account_names::account_names;
 #[cfg(test)]
 pub(crate) use all_accounts::audit_observation;
+#[doc(hidden)]
+pub use all_accounts::audit_system_with;
 pub(crate) use all_accounts::compare_with_backups;
 pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
 pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
+#[doc(hidden)]
+pub use check::allow_single_replicas;
 pub use check::check;
 pub use check_cluster::Resilience;
 pub use check_obstacles::check_room;
 pub use collect::observe;
 #[doc(hidden)]
-pub use confirmation::{Confirmation, ConfirmationFile};
+pub use confirmation::{Confirmation, ConfirmationFile, Extent, is_same_consumer};
 pub use coverage::{BackupCoverage, age, coverage, messages_since};
-pub(crate) use dismissal::{dismissal_of, dismissal_pattern, is_account_dismissed, is_dismissed};
+#[doc(hidden)]
+pub use dismissal::acceptance_of;
+pub(crate) use dismissal::{is_account_dismissed, is_dismissed};
 pub use facts::{Facts, StreamFacts, Unchecked};
 pub use finding::{Finding, Kind, Severity};
+pub(crate) use logins::LoginLosses;
 pub(crate) use obstacles::{Obstacle, describe_hidden_obstacles, find_obstacles};
 pub(crate) use omission::REGROWN;
 pub use replica_counts::Agreement;

@@ -3,12 +3,13 @@
 mod consumers;
 mod losses;
 mod messages;
+mod recovery;
 
 use std::collections::BTreeSet;
 
 use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent};
-use super::dismissal::dismissal_of;
+use super::dismissal::acceptance_of;
 use super::facts::StreamFacts;
 use super::finding::Severity;
 use super::omission::Omission;
@@ -110,14 +111,9 @@ impl<'a> Pair<'a> {
 
     fn absence(self, kind: AbsenceKind, what: &str, severity: Severity) -> Absence {
         let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
-        let dismissal = match kind {
-            AbsenceKind::StreamGone | AbsenceKind::MessagesGone => {
-                dismissal_of(&self.reader.label(self.name), self.backup)
-            }
-            AbsenceKind::ConsumerGone | AbsenceKind::PositionGone => String::from("--dismiss"),
-        };
         let detail = format!(
-            "{what}; restore its backup of {time} at {path}, or pass {dismissal} if that is intended"
+            "{what}; restore its backup of {time} at {path}, or {}",
+            acceptance_of(&self.reader.label(self.name))
         );
         Absence {
             severity,

@@ -2,7 +2,7 @@
 //! replicas of a busy stream differ although nothing is wrong. One comparison in which they agree is enough. Only
 //! several differences in a row count as one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::jetstream::ReplicaState;
 use crate::survey::Replica;
@@ -25,6 +25,8 @@ pub struct ReplicaComparison {
     followers: BTreeMap<String, Agreement>,
     /// The leader and its counts in the previous comparison.
     leader: Option<(String, ReplicaState)>,
+    /// The followers whose first message has the sequence of the leader's, and another time.
+    forks: BTreeSet<String>,
 }
 
 impl ReplicaComparison {
@@ -62,11 +64,34 @@ impl ReplicaComparison {
         self.leader = Some((leader.to_owned(), leader_state));
     }
 
+    /// Marks the followers that have another history, whatever their counts are.
+    pub(super) fn set_forks(&mut self, followers: BTreeSet<String>) {
+        for name in &followers {
+            self.followers.insert(name.clone(), Agreement::Unequal);
+        }
+        self.forks = followers;
+    }
+
+    pub(super) fn is_fork(&self, follower: &str) -> bool {
+        self.forks.contains(follower)
+    }
+
     /// Returns the followers with this result.
     pub fn nodes(&self, agreement: Agreement) -> impl Iterator<Item = &str> {
         let followers = self.followers.iter();
         followers.filter_map(move |(name, result)| (*result == agreement).then_some(name.as_str()))
     }
+}
+
+/// Whether two replicas begin with different messages at the same sequence.
+pub(super) fn is_fork(follower: Replica, leader: Replica) -> bool {
+    let times = follower.first_time_ns.zip(leader.first_time_ns);
+    follower.state.messages > 0
+        && leader.state.messages > 0
+        && follower.state.first_seq == leader.state.first_seq
+        && times.is_some_and(|(follower_ns, leader_ns)| {
+            follower_ns != leader_ns && follower_ns.min(leader_ns) > 0
+        })
 }
 
 /// Returns a follower as if its timer for `max_age` had fired with the leader's.

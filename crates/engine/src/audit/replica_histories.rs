@@ -1,7 +1,7 @@
 //! Compares the replicas of a stream in two surveys. What a leader says about its followers is often wrong, so only their own
 //! counts are used.
 
-use super::replica_counts::{Agreement, ReplicaComparison, align_expiry};
+use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
 use crate::continuity::rules_of;
 use crate::survey::{Replica, SeenStream};
 
@@ -46,12 +46,13 @@ pub(crate) fn compare_replicas<'a>(
 fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference> {
     let (led, mine) = (leader[1].state, own[1].state);
     let is_still = own[0].state == mine;
-    let has_older_start = mine.messages > 0
-        && led.messages > 0
-        && mine.first_seq == led.first_seq
-        && own[1].first_time_ns < leader[1].first_time_ns;
+    let has_older_start =
+        is_fork(own[1], leader[1]) && own[1].first_time_ns < leader[1].first_time_ns;
     if is_still && leader[0].is_leader && (mine.last_seq > led.last_seq || has_older_start) {
         return Some(Difference::Ahead);
+    }
+    if leader[0].is_leader && is_fork(own[0], leader[0]) && is_fork(own[1], leader[1]) {
+        return Some(Difference::Diverged);
     }
     // The counts of a busy stream never agree, but those of its removed messages do while nothing removes any.
     let [removed, own_removed] = [leader, own]
@@ -107,6 +108,17 @@ mod tests {
         replica.state.last_seq = 1000;
         replica.state.messages = 1001 - first_seq;
         replica
+    }
+
+    #[test]
+    fn equal_counts_do_not_hide_another_first_message() {
+        let (leader, mut follower) = (replica(500, true), replica(500, false));
+        assert_eq!(find_difference([leader; 2], [follower; 2]), None);
+        follower.first_time_ns = follower.first_time_ns.map(|time_ns| time_ns + 1);
+        assert_eq!(
+            find_difference([leader; 2], [follower; 2]),
+            Some(Difference::Diverged)
+        );
     }
 
     #[test]

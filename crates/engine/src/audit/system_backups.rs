@@ -12,6 +12,7 @@ use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences_through;
 use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 use super::candidates::{Reading, read_earlier_gaps};
+use super::confirmation::Confirmation;
 use super::facts::Facts;
 use super::finding::Kind;
 use super::omission::UNDECIDED;
@@ -35,6 +36,9 @@ pub struct SavedAccount {
     pub found: AccountBackups,
     /// The open incidents of its repositories.
     pub incidents: Vec<Absence>,
+    /// The losses that its repositories have recorded as intended.
+    #[doc(hidden)]
+    pub confirmations: Vec<Confirmation>,
     /// Descriptions of the points that its repositories hold.
     #[doc(hidden)]
     pub holds: Vec<String>,
@@ -117,7 +121,7 @@ impl SavedAccount {
         }
         for stream in &self.found.dismissed {
             facts.skip_check(format!(
-                "what {} has lost, because all of its backups are dismissed",
+                "what {} has lost, because --accept hides all of its backups",
                 reader.label(stream)
             ));
         }
@@ -186,7 +190,7 @@ impl SavedAccount {
                 || self.found.dismissed.contains(name)
                 || facts.streams.iter().any(|own| own.name == *name);
             let detail = format!(
-                "the account lacks this stream, and {} can't restore it: {}; pass --dismiss if you have deleted it",
+                "the account lacks this stream, and {} can't restore it: {}; if you have deleted it, move that backup elsewhere, or pass --accept",
                 one.path.display(),
                 one.reason
             );
@@ -218,6 +222,8 @@ pub struct SystemBackups {
     pub ignored: Vec<String>,
     /// The oldest comes first.
     pub(crate) systems: Vec<SavedSystem>,
+    /// The newest backup of another system, which can be this one under its earlier name.
+    pub(crate) foreign_system: Option<SavedSystem>,
     pub(super) dismissed: Vec<glob::Pattern>,
 }
 
@@ -286,7 +292,7 @@ impl SystemBackups {
         Ok(backups)
     }
 
-    /// Adds the record of a backup or a repository, unless it is of another system.
+    /// Adds the record of a backup or a repository, of this system or of another.
     #[doc(hidden)]
     pub fn add_system(
         &mut self,
@@ -294,14 +300,18 @@ impl SystemBackups {
         (location, point): (PathBuf, Option<u64>),
         record: SystemRecord,
     ) {
-        if record.origin.compare(system) != Identity::Another {
-            self.systems.push(SavedSystem {
-                location,
-                point,
-                record,
-            });
-            self.systems
-                .sort_by_key(|one| parse_time_ns(&one.record.began_at));
+        let saved = SavedSystem {
+            location,
+            point,
+            record,
+        };
+        let began_ns = |saved: &SavedSystem| parse_time_ns(&saved.record.began_at);
+        if saved.record.origin.compare(system) != Identity::Another {
+            self.systems.push(saved);
+            self.systems.sort_by_key(began_ns);
+        } else {
+            let candidates = self.foreign_system.take().into_iter().chain([saved]);
+            self.foreign_system = candidates.max_by_key(began_ns);
         }
     }
 

@@ -3,9 +3,11 @@
 //! The archive of a backup is checked while it is received. A restore succeeds only after the restored stream was
 //! compared with its backup.
 
-// The four jobs.
+// The jobs.
 mod compare;
+mod consumer_restore;
 mod plan;
+mod republish;
 mod restore;
 mod save;
 
@@ -14,6 +16,7 @@ mod account_progress;
 mod blocking;
 mod delete_stream;
 mod error;
+mod newer;
 mod options;
 mod overrides;
 mod progress;
@@ -29,9 +32,13 @@ pub use account_progress::AccountProgress;
 pub use blocking::ChunkReader;
 pub(crate) use blocking::run_blocking;
 pub use compare::missing_messages::MissingMessages;
+#[doc(hidden)]
+pub use consumer_restore::{ConsumerAction, ConsumerPlan, ConsumerRequest};
 pub use delete_stream::delete_stream;
 pub use error::{BackupError, Result};
-pub use options::{AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, RestoreOptions};
+pub use options::{
+    AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, NewerMessages, RestoreOptions,
+};
 pub use overrides::{Overrides, parse_setting};
 #[doc(hidden)]
 pub use plan::backup_span::BackupSpan;
@@ -41,9 +48,9 @@ pub use plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use plan::missing_permissions::MissingPermissions;
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub(crate) use plan::plan_account::plan_account_offline;
-pub use plan::plan_account::{AccountPlan, plan_account};
+pub use plan::plan_account::{AccountPlan, plan_account, plan_account_with};
 pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
-pub use plan::plan_stream::{plan_restore, plan_restore_into};
+pub use plan::plan_stream::{plan_restore, plan_restore_into, plan_restore_with};
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 
@@ -56,6 +63,8 @@ pub(crate) use plan::surviving_upstreams::{check_linked_upstreams, readers_of};
 pub use plan::target_account::TargetAccount;
 pub(crate) use plan::upstream_state::UpstreamState;
 pub use progress::Progress;
+#[doc(hidden)]
+pub use republish::{RepublishOptions, RepublishSummary, republish};
 pub(crate) use reservations::Reservations;
 pub(crate) use restore::replace::path_next_to;
 pub(crate) use restore::restore_account::restore_streams_of;
@@ -82,5 +91,7 @@ pub use save::changes::baseline::{Baseline, Continuity};
 #[doc(hidden)]
 pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
+#[doc(hidden)]
+pub use save::changes::recovery::Regained;
 pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
 pub use summary::{BackupSummary, RestoreSummary};

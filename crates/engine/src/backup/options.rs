@@ -76,6 +76,17 @@ pub enum IfExists {
     Replace,
 }
 
+/// What happens to the messages that a replaced stream has, and its backup lacks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NewerMessages {
+    /// They stay in the directory where the replaced stream is saved.
+    #[default]
+    Leave,
+    /// They follow the messages of the backup, before clients can publish again.
+    Keep,
+}
+
 /// How to restore an account.
 #[derive(Debug, Clone)]
 pub struct AccountRestoreOptions {

@@ -6,6 +6,7 @@
 //! stream is ready. The placeholder rejects every message, so publishers learn that nothing was stored. An account
 //! at its limits has no room for a placeholder. Its publishers get "no responders" instead.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
@@ -15,12 +16,15 @@ use tracing::debug;
 use super::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::{Connection, RequestError, absolute};
 use lifeboat_archive::model::PLACEHOLDER_PREFIX;
 use lifeboat_archive::model::config::StreamConfig;
 
 /// The metadata key for the withdrawn subjects of a stream.
 const KEY: &str = "lifeboat-replacing";
+
+/// The metadata key of a placeholder for the directories in which the stream is saved.
+const SAVED_KEY: &str = "lifeboat-saved-to";
 
 /// JetStream's error number for an account whose limits have no tier for this number of replicas.
 pub(super) const NO_TIER: u32 = 10120;
@@ -48,11 +52,16 @@ pub(super) struct SubjectGuard<'a> {
 }
 
 impl<'a> SubjectGuard<'a> {
-    /// Withdraws the subjects of a stream. Streams without subjects are not changed.
+    /// Withdraws the subjects of a stream. Streams without subjects are not changed. The placeholder names the `directories` of the
+    /// saved stream, so that the repetition of a killed replacement finds its newer messages.
     ///
     /// # Errors
     /// When clients could still publish. The stream then has its subjects.
-    pub(super) async fn begin(connection: &'a Connection, stream: &'a str) -> Result<Self> {
+    pub(super) async fn begin(
+        connection: &'a Connection,
+        stream: &'a str,
+        directories: &[PathBuf],
+    ) -> Result<Self> {
         let failed = BackupError::request(format!("reading the configuration of stream {stream}"));
         let info = connection.leader_info(stream).await.map_err(failed)?;
         let mut config = info.config.as_object().cloned().unwrap_or_default();
@@ -92,6 +101,7 @@ impl<'a> SubjectGuard<'a> {
             "storage": StreamConfig::of(&config).storage().name(),
             "max_bytes": 1,
             "discard": "new",
+            "metadata": { SAVED_KEY: json!(directories.iter().map(absolute).collect::<Vec<_>>()).to_string() },
         });
         guard.has_placeholder = true;
         let mut created = connection.create_stream(&name, &placeholder).await;
@@ -177,6 +187,13 @@ impl<'a> SubjectGuard<'a> {
             ),
         })
     }
+}
+
+/// Returns the directories that the configuration of a placeholder names.
+pub(super) fn saved_directories(placeholder: &Value) -> Vec<PathBuf> {
+    let text = placeholder["metadata"][SAVED_KEY].as_str();
+    text.and_then(|text| serde_json::from_str(text).ok())
+        .unwrap_or_default()
 }
 
 /// Returns the subjects that were withdrawn from a stream, or that a restored stream gets later.

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::error::Result;
-use super::file::{ConfigFile, invalid};
+use super::file::{ConfigFile, Positions, invalid};
+use super::witnesses::{Evidence, Witnesses};
 use lifeboat_archive::files::has_stored_config;
 use lifeboat_archive::model::config::config_to_create;
 use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, assess, open_streams};
@@ -14,6 +15,8 @@ use lifeboat_archive::{BackupLayout, Level};
 pub(super) struct BackupConfigs {
     pub(super) files: Vec<(ConfigFile, PathBuf)>,
     pub(super) missing: Vec<String>,
+    pub(super) positions: Positions,
+    pub(super) witnesses: Witnesses,
     /// The backup of each stream.
     pub(super) streams: Vec<PathBuf>,
 }
@@ -64,6 +67,8 @@ impl BackupConfigs {
         let name = name.to_owned();
         for consumer in scan.consumers {
             if consumer.is_durable() && !consumer.is_sourcing() {
+                let positions = self.positions.entry(name.clone()).or_default();
+                positions.insert(consumer.name.clone(), consumer.next_sequence() - 1);
                 let file = ConfigFile::Consumer {
                     stream: Some(name.clone()),
                     name: consumer.name,
@@ -72,6 +77,9 @@ impl BackupConfigs {
                 self.files.push((file, path.clone()));
             }
         }
+        let evidence = backup.state().map(|state| Evidence::of_backup(&state));
+        self.witnesses
+            .insert(name.clone(), evidence.unwrap_or_default());
         (self.files).push((ConfigFile::Stream { name, config }, path.clone()));
         self.missing.extend(backup.missing_consumers());
         self.streams.push(path.clone());

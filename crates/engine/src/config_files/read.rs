@@ -188,6 +188,8 @@ impl Reader {
             self.files.push((file, path, Item::default()));
         }
         self.saved.missing.extend(backup.missing);
+        self.positions.extend(backup.positions);
+        self.witnesses.extend(backup.witnesses);
         self.saved.data_files.extend(backup.streams);
         Ok(())
     }

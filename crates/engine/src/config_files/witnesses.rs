@@ -15,6 +15,7 @@ use super::error::Result;
 use super::file::{invalid, read_text, write};
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_archive::StreamState;
 use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
 use lifeboat_archive::offline::sha256;
 
@@ -65,6 +66,14 @@ fn stamp(response: &Value, end: &str) -> Option<(u64, i64)> {
 }
 
 impl Evidence {
+    /// Takes the end of a stream from its backup.
+    pub(super) fn of_backup(state: &StreamState) -> Self {
+        Self {
+            messages: Vec::new(),
+            end: parse_time_ns(&state.last_ts).map(|time_ns| (state.last_seq, time_ns)),
+        }
+    }
+
     /// Reads the end of a stream, and the first message from each position on unless the user or the link forbids that.
     pub(super) async fn fetch(
         connection: &Connection,

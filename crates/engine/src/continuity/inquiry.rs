@@ -9,7 +9,7 @@ use super::keys::KeyReader;
 use super::last_values::LastValues;
 use super::live::{own_time_ns, sight_stream, workers_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::jetstream::{Connection, ConsumerList, RequestError, StreamInfo};
 use lifeboat_archive::model::continuity::{
     CopyPosition, Ledger, Mark, Probe, Relation, Sighting, explain, find_other_history, relate,
     wanted,
@@ -227,4 +227,19 @@ impl<'a> Inquiry<'a> {
             .into_iter()
             .min_by_key(|position| position.sequence))
     }
+}
+
+/// Compares a running stream with one earlier sighting. Returns nothing if a read has failed.
+pub(crate) async fn ask_about_history(
+    connection: &Connection,
+    info: &StreamInfo,
+    consumers: &ConsumerList,
+    earlier: &Sighting,
+    values: Option<&LastValues>,
+) -> Option<Verdict> {
+    let mut stream = sight_stream(info, connection.max_payload() as u64);
+    stream.workers = Some(workers_of(consumers));
+    let mut inquiry = Inquiry::new(Some(connection), info, stream);
+    let verdict = inquiry.compare(earlier, values, &[Probe::Copies]).await;
+    inquiry.failures.is_empty().then_some(verdict)
 }

@@ -129,6 +129,17 @@ impl Connection {
         Ok(response.config)
     }
 
+    /// Lets a consumer continue at a sequence. That needs nats-server 2.14.
+    pub(crate) async fn move_consumer(&self, stream: &str, name: &str, next: u64) -> Result<()> {
+        let call = format!("CONSUMER.RESET.{stream}.{name}");
+        self.command(&call, &json!({ "seq": next })).await
+    }
+
+    pub(crate) async fn remove_consumer(&self, stream: &str, name: &str) -> Result<()> {
+        let call = format!("CONSUMER.DELETE.{stream}.{name}");
+        self.command(&call, &json!({})).await
+    }
+
     /// Returns the configuration of a consumer, or `None` if the consumer does not exist.
     ///
     /// # Errors

@@ -161,7 +161,17 @@ impl Connection {
         stream: &str,
         subject: &str,
     ) -> Result<Option<StoredMessage>> {
-        let body = json!({ "seq": 1, "next_by_subj": subject });
+        self.next_of_subject(stream, subject, 1).await
+    }
+
+    /// Returns the first message of a subject from a sequence on, if there is one.
+    pub(crate) async fn next_of_subject(
+        &self,
+        stream: &str,
+        subject: &str,
+        from: u64,
+    ) -> Result<Option<StoredMessage>> {
+        let body = json!({ "seq": from, "next_by_subj": subject });
         self.read_message(stream, &body).await
     }
 

@@ -194,6 +194,22 @@ impl Logins {
         contexts.filter_map(|one| Some((one.claimed.as_ref()?, &one.label)))
     }
 
+    /// Returns a connection for each of these accounts that has a working login, and why the other logins have failed.
+    #[doc(hidden)]
+    pub async fn open_accounts(
+        &self,
+        system: &SystemConnection,
+        ids: &BTreeSet<String>,
+    ) -> (BTreeMap<String, Connection>, Vec<String>) {
+        let sessions = Box::pin(self.connect(system, ids)).await;
+        let connections = sessions
+            .by_account
+            .into_iter()
+            .map(|(id, session)| (id, session.connection));
+        let failures = sessions.failures.into_iter().map(|(_, reason)| reason);
+        (connections.collect(), failures.collect())
+    }
+
     /// Logs in once for each account. A JWT is only sent if its account is `wanted`.
     pub(crate) async fn connect(
         &self,

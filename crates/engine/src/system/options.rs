@@ -1,6 +1,6 @@
 //! The options of backups and restores of systems.
 
-use crate::backup::{AccountRestoreOptions, BackupOptions, RestoreOptions};
+use crate::backup::{AccountRestoreOptions, BackupOptions, NewerMessages, RestoreOptions};
 use lifeboat_archive::model::{NameFilter, SystemFilter};
 
 /// How to back up a system.
@@ -39,6 +39,8 @@ pub struct SystemRestoreOptions {
     pub only_jwts: bool,
     /// How to restore each stream. An existing one is skipped only if it has what its backup has.
     pub stream: RestoreOptions,
+    /// What happens to the newer messages of replaced streams.
+    pub newer_messages: NewerMessages,
 }
 
 impl Default for SystemRestoreOptions {
@@ -49,6 +51,7 @@ impl Default for SystemRestoreOptions {
             all_or_nothing: false,
             only_jwts: false,
             stream: RestoreOptions::default(),
+            newer_messages: NewerMessages::default(),
         }
     }
 }

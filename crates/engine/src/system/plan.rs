@@ -18,7 +18,7 @@ use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
     AccountPlan, BackupError, BackupSpan, Result, describe_system_shortages, for_each_account,
-    plan_account, plan_account_offline,
+    plan_account_offline, plan_account_with,
 };
 use crate::survey::{Health, Survey, SystemConnection};
 
@@ -269,6 +269,7 @@ impl Target<'_> {
         logins: &Logins,
         options: &SystemRestoreOptions,
     ) -> Result<AccountPlan> {
+        let newer_messages = options.newer_messages;
         let (id, options) = (part.id, options.of_account(part.names.clone()));
         let is_detached =
             self.health.streams.keys().any(|key| {
@@ -289,7 +290,8 @@ impl Target<'_> {
                 .chain([String::from(NEW_KEY)]);
             return Err(refusal(Vec::from_iter(reasons).join("; ")));
         };
-        let mut plan = plan_account(&connection, &part.files.path, &options).await?;
+        let mut plan =
+            plan_account_with(&connection, &part.files.path, &options, newer_messages).await?;
         if !plan.exceeded_limits.is_empty() {
             return Err(refusal(plan.exceeded_limits.join("; ")));
         }

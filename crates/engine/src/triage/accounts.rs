@@ -57,17 +57,18 @@ impl Draft<'_> {
         });
         let text = match (saved, &self.situation.jwts) {
             (Some(_), _) => format!(
-                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead. For an account that you have deleted, pass --dismiss 'NAME/*'."
+                "Push the JWTs of {names}. If `nsc` has newer ones than this backup, use `nsc push --all` instead. For an account that you have deleted, pass --accept 'NAME/*'."
             ),
             (None, Some(_)) => format!("Push the JWTs of {names}, with `nsc push --all`."),
             (None, None) => format!(
                 "Add these accounts to the configuration of the servers again, or repair their resolver: {names}."
             ),
         };
-        self.steps.push(
-            Step::new(Action::PushJwts, text)
-                .by(saved.map(|one| self.commands.push_jwts(one, true))),
-        );
+        let step = Step::new(Action::PushJwts, text);
+        self.steps.push(match saved {
+            Some(saved) => step.by(self.commands.push_jwts(saved, true)),
+            None => step,
+        });
     }
 
     /// Accounts without streams are lost with the resolver too.
@@ -82,7 +83,7 @@ impl Draft<'_> {
         let names = list(lost);
         if !names.is_empty() {
             let text = format!(
-                "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --dismiss 'NAME/*'."
+                "Push the JWTs of {names}, which only the backup has. For an account that you have deleted, pass --accept 'NAME/*'."
             );
             self.steps
                 .push(Step::new(Action::PushJwts, text).by(self.commands.push_jwts(saved, true)));

@@ -1,13 +1,14 @@
 //! Reduces the evidence and the findings to what the planner needs, and says in a sentence what has happened.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::finding::{Finding, Findings, list};
 use super::outage::{Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState};
-use super::plan::Problem;
+use super::problem::Problem;
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use crate::audit::Obstacle;
+use crate::copies::UpstreamName;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::config::Storage;
 use lifeboat_archive::model::count;
@@ -24,9 +25,14 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
         .obstacles
         .iter()
         .filter(|obstacle| obstacle.node().is_none());
-    let streams = findings
-        .iter()
-        .map(|(key, finding)| (key.clone(), assess_stream(finding, situation.seen(key))));
+    let linked = find_linked(situation, findings);
+    let streams = findings.iter().map(|(key, finding)| {
+        let state = StreamState {
+            is_linked: linked.contains(key.name.as_str()),
+            ..assess_stream(finding, situation.seen(key))
+        };
+        (key.clone(), state)
+    });
     Outage {
         servers: assess_servers(situation),
         meta,
@@ -44,6 +50,21 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
             .collect(),
         streams: streams.collect(),
     }
+}
+
+/// Returns the names of the copies and of their upstreams. Accounts are ignored, because not all imports are known.
+fn find_linked<'a>(situation: &'a Situation, findings: &'a Findings) -> BTreeSet<&'a str> {
+    let mut linked = BTreeSet::new();
+    for (key, finding) in findings {
+        for upstream in finding
+            .config(situation, key)
+            .into_iter()
+            .flat_map(UpstreamName::all_of)
+        {
+            linked.extend([upstream.name, key.name.as_str()]);
+        }
+    }
+    linked
 }
 
 fn assess_servers(situation: &Situation) -> BTreeMap<String, ServerState> {
@@ -84,6 +105,7 @@ fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
         is_in_memory: seen.is_some_and(|seen| seen.store() == Storage::Memory),
         group,
         has_single_consumer: seen.is_some_and(|seen| seen.single_consumers().next().is_some()),
+        is_linked: false,
         lacks_servers: finding.new_nodes.is_some(),
     }
 }
@@ -162,9 +184,12 @@ fn summarize_streams(outage: &Outage) -> Option<String> {
             ],
             "messages seem to be missing from",
         ),
-        (&[Need::Positions], "consumers have started again in"),
         (
-            &[Need::Restart, Need::Time, Need::Attention],
+            &[Need::Positions],
+            "consumers are gone or have started again in",
+        ),
+        (
+            &[Need::Restart, Need::Time, Need::NewReplica, Need::Attention],
             "something may be wrong with",
         ),
     ];

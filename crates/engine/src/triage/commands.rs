@@ -4,30 +4,24 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use glob::Pattern;
-use serde_json::Value;
 
 use super::options::TriageOptions;
 use super::situation::Situation;
-use super::variables::{has_user, unset_prefix};
+use super::task::{
+    Command, Invocation, MetaRequest, SOME_CONTEXT, SOME_KEY, Task, line, unset_prefix,
+};
+use super::variables::{conflicting_variables, has_user};
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
-use crate::jetstream::{absolute, option_words, quote};
+use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::files::is_repository;
 use lifeboat_archive::offline::LoginSource;
 
-/// Stands for the context of an account whose login is unknown.
-pub(super) const SOME_CONTEXT: &str = "ACCOUNT_CONTEXT";
-
-/// Stands for the file with the key of an encrypted repository.
-pub(super) const SOME_KEY: &str = "KEY_FILE";
+/// A restore in place loses no message of the stream that it replaces.
+pub(super) const REPLACE: [&str; 3] = ["--if-exists", "replace", "--keep-newer"];
 
 /// Passes the password of `--sys-user` on to `nats`. The shell reports a variable that is not set.
 const SYSTEM_PASSWORD: &str = r#"NATS_PASSWORD="${LIFEBOAT_SYS_PASSWORD:?}" "#;
-
-pub(super) fn line(start: &[&str], rest: &[String]) -> String {
-    let words = start.iter().copied().chain(rest.iter().map(String::as_str));
-    Vec::from_iter(words.map(quote)).join(" ")
-}
 
 /// Replaces `latest` by its number, because a backup that still runs would make the loss the latest point.
 pub(super) fn pin(at: &str, newest: Option<u64>) -> String {
@@ -55,11 +49,11 @@ pub(super) fn is_directory(backup: &Path) -> bool {
     backup.is_dir() && !is_repository(backup)
 }
 
-pub(super) fn show_backup(backup: &Path) -> String {
+pub(super) fn show_backup(backup: &Path) -> Invocation {
     match is_directory(backup) {
-        true => line(&["lifeboat", "info"], &[absolute(backup)]),
-        false => line(
-            &["lifeboat", "repo", "list"],
+        true => Invocation::new(&["info"], &[absolute(backup)]),
+        false => Invocation::new(
+            &["repo", "list"],
             &option_words("--repo", &backup.to_string_lossy()),
         ),
     }
@@ -84,40 +78,64 @@ impl<'a> Commands<'a> {
         self.systems().find(|one| backup.starts_with(&one.location))
     }
 
+    /// Returns the logins and the backups, which `triage`, `audit` and `accept` take alike.
+    pub(super) fn shared_words(self) -> Vec<String> {
+        let mut words = self.options.system_words.clone();
+        words.extend(self.options.logins.sources().iter().flat_map(login_words));
+        words.extend_from_slice(&self.options.backup_words);
+        words
+    }
+
     /// Audits these streams, or all if they are too many for a line.
-    pub(super) fn audit(self, keys: &[StreamKey]) -> String {
+    pub(super) fn audit(self, keys: &[StreamKey]) -> Invocation {
         const MAX_NAMED: usize = 5;
-        let mut words = [&self.options.system_words[..], &self.options.backup_words].concat();
+        let mut words = self.shared_words();
         if keys.len() <= MAX_NAMED {
             words.extend(
                 keys.iter()
                     .flat_map(|key| include(&self.situation.label(key))),
             );
         }
-        line(&["lifeboat", "audit", "--all-accounts"], &words)
+        Invocation::new(&["audit", "--all-accounts"], &words)
     }
 
     /// The system account has no prefix for a domain, so the options name servers of that domain.
-    pub(super) fn system_request(self, subject: &str, body: &Value) -> String {
+    pub(super) fn system_request(self, request: MetaRequest) -> Command {
         let login = &self.situation.system_login;
         let password = if has_user(login) { SYSTEM_PASSWORD } else { "" };
-        let request = line(&["nats", "request", subject, &body.to_string()], login);
-        [&unset_prefix(login), password, &request].concat()
-    }
-
-    /// Returns the subject of an account's API call. `nats request` ignores `--js-domain`, and the domain of its context.
-    pub(super) fn account_subject(self, call: &str) -> String {
-        match self.situation.call().domain.as_str() {
-            "" => format!("$JS.API.{call}"),
-            domain => format!("$JS.{domain}.API.{call}"),
+        let words = line(
+            &[
+                "nats",
+                "request",
+                request.subject(),
+                &request.body().to_string(),
+            ],
+            login,
+        );
+        // Each server responds to a rescue, and an empty one refuses. By default, `nats` prints only the first response.
+        let replies = match request {
+            MetaRequest::LowerQuorum(_) => " --replies 0",
+            MetaRequest::Remove { .. } => "",
+        };
+        Command {
+            line: [
+                &unset_prefix(&conflicting_variables(login)),
+                password,
+                &words,
+                replies,
+            ]
+            .concat(),
+            task: Some(Task::Request(request)),
         }
     }
 
     /// These commands do not check whose login they get, so only one that the server has confirmed is named.
-    pub(super) fn in_account(self, id: &str, start: &[&str]) -> String {
+    pub(super) fn in_account(self, id: &str, mut invocation: Invocation) -> Invocation {
         let login = self.situation.logins.get(id);
         let login = login.cloned().unwrap_or_else(|| self.unknown_login());
-        unset_prefix(&login) + &line(start, &login)
+        invocation.unset = conflicting_variables(&login);
+        invocation.arguments.extend(login);
+        invocation
     }
 
     /// The context that the user fills in can connect to a server of another domain.
@@ -131,7 +149,7 @@ impl<'a> Commands<'a> {
     }
 
     /// Returns the option for the key of a repository, if that is encrypted.
-    pub(super) fn identity_for(self, location: &Path) -> &'static [&'static str] {
+    pub(super) fn identity_for(self, location: &Path) -> Vec<String> {
         let accounts = self
             .options
             .backups
@@ -141,12 +159,15 @@ impl<'a> Commands<'a> {
             .flat_map(|one| &one.encrypted)
             .any(|one| one.starts_with(location))
         {
-            true => &["--identity", SOME_KEY],
-            false => &[],
+            true if self.options.identities.is_empty() => option_words("--identity", SOME_KEY),
+            true => (self.options.identities.iter())
+                .flat_map(|file| option_words("--identity", file))
+                .collect(),
+            false => Vec::new(),
         }
     }
 
-    fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> String {
+    fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> Invocation {
         let source = match saved.point {
             Some(newest) => [
                 option_words("--repo", &saved.location.to_string_lossy()),
@@ -155,18 +176,13 @@ impl<'a> Commands<'a> {
             .concat(),
             None => vec![absolute(&saved.location)],
         };
-        line(
-            &[
-                &["lifeboat", "restore", "system"],
-                self.identity_for(&saved.location),
-            ]
-            .concat(),
-            &[source, rest, self.options.system_words.clone()].concat(),
-        )
+        let identity = self.identity_for(&saved.location);
+        let words = [identity, source, rest, self.options.system_words.clone()];
+        Invocation::new(&["restore", "system"], &words.concat())
     }
 
     /// Unless it `adds` accounts, it leaves out those that the servers lack. They can have been deleted.
-    pub(super) fn push_jwts(self, saved: &SavedSystem, adds: bool) -> String {
+    pub(super) fn push_jwts(self, saved: &SavedSystem, adds: bool) -> Invocation {
         let is_absent = |id| (self.situation.jwts.as_ref()).is_some_and(|all| !all.contains(id));
         let dismissed = (saved.record.accounts.iter())
             .filter(|(id, one)| {
@@ -188,7 +204,7 @@ impl<'a> Commands<'a> {
         (saved, at): (&SavedSystem, &str),
         streams: &[&StreamKey],
         is_everything: bool,
-    ) -> String {
+    ) -> Invocation {
         let (mut words, mut logins) = (Vec::new(), BTreeSet::new());
         for key in streams {
             let entry = saved.record.accounts.get(&key.account);
@@ -205,7 +221,7 @@ impl<'a> Commands<'a> {
             logins.extend((entry.into_iter().chain(exporters)).filter_map(|one| one.login.clone()));
         }
         if !is_everything {
-            words.extend(option_words("--if-exists", "replace"));
+            words.extend(REPLACE.map(str::to_owned));
         }
         // The machine that made the backup can have had other logins.
         let given = self.options.logins.sources();

@@ -35,20 +35,13 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::situation::{AccountLogins, Situation};
 use crate::audit::{
-    Absence, AbsenceKind, Facts, REGROWN, SystemBackups, Unchecked, compare_with_backups, facts_of,
-    find_absences,
+    Absence, AbsenceKind, Facts, LoginLosses, REGROWN, SystemBackups, compare_with_backups,
+    facts_of,
 };
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::NameFilter;
-
-/// What the login of an account has found.
-struct Read {
-    losses: Vec<Absence>,
-    unchecked: Vec<Unchecked>,
-    is_late: bool,
-}
 
 impl Situation {
     /// Logins read messages until the deadline.
@@ -81,16 +74,9 @@ impl Situation {
                 &mut facts,
             )
             .await;
-            if let Some(mut read) = by_logins.remove(id) {
-                read.losses.retain(|one| {
-                    !absences.iter().any(|known| {
-                        (&known.stream, known.kind, known.severity)
-                            == (&one.stream, one.kind, one.severity)
-                    })
-                });
-                absences.extend(read.losses);
-                late.extend(read.is_late.then_some(name));
-                for mut one in read.unchecked {
+            if let Some(read) = by_logins.remove(id) {
+                late.extend(read.is_none().then_some(name));
+                for mut one in read.unwrap_or_default().add_to(&mut absences) {
                     one.what = format!("account {name}: {}", one.what);
                     self.open_checks.0.push(one);
                 }
@@ -102,7 +88,7 @@ impl Situation {
                     && !is_lost_again(&one, id, backups)
                 {
                     self.open_checks.skip_check(format!(
-                        "{name}/{} is dismissed: {}",
+                        "{name}/{} is accepted: {}",
                         one.stream,
                         one.summary()
                     ));
@@ -136,34 +122,24 @@ impl Situation {
         }
     }
 
-    /// Only messages show a rollback that a stream has outgrown.
+    /// An account has no losses if they were not read in time.
     async fn compare_through_logins(
         &self,
         logins: &AccountLogins,
         backups: &SystemBackups,
         deadline: Instant,
-    ) -> BTreeMap<String, Read> {
+    ) -> BTreeMap<String, Option<LoginLosses>> {
         let logins = logins.iter().filter(|_| self.call().is_led());
         let reads = for_each_account(logins.map(|(id, login)| async move {
-            let (found, mut facts) = (&backups.accounts.get(id)?.found, self.facts_of_account(id));
-            let mut saved = found.backups.clone();
-            (saved.newest).retain(|name, _| !self.is_set_back(&StreamKey::new(id, name)));
-            facts.backups = Some(saved);
-            let mut losses = None;
-            if Instant::now() < deadline {
-                losses = timeout_at(deadline, find_absences(login, &mut facts, &found.contents))
-                    .await
-                    .ok();
-            }
-            let is_late = losses.is_none();
-            let mut losses = losses.unwrap_or_default();
-            losses.retain(|one| one.kind == AbsenceKind::MessagesGone);
-            let read = Read {
-                losses,
-                unchecked: facts.unchecked,
-                is_late,
+            let found = &backups.accounts.get(id)?.found;
+            let is_compared = |name: &str| !self.is_set_back(&StreamKey::new(id, name));
+            let reading =
+                LoginLosses::read(login, self.facts_of_account(id).streams, found, is_compared);
+            let losses = match Instant::now() < deadline {
+                true => timeout_at(deadline, reading).await.ok(),
+                false => None,
             };
-            Some((id.clone(), read))
+            Some((id.clone(), losses))
         }));
         reads.await.into_iter().flatten().collect()
     }

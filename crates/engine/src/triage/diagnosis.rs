@@ -110,7 +110,7 @@ impl Stream<'_> {
         if self.is_being_replaced() {
             return Finding::new(
                 Unknown,
-                "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
+                "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace --keep-newer. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
             );
         }
         let Some(seen) = situation.seen(key) else {
@@ -201,7 +201,16 @@ impl Stream<'_> {
         } else {
             Basis::Suspicion
         };
-        Some(self.if_lasting(Finding::salvage(basis, disks, detail)))
+        // Clients have read the leader's history. If the leader is not salvaged, its restore keeps its messages.
+        let preferred = if worst == Difference::Diverged {
+            seen.info.leader()
+        } else {
+            Some(node.as_str())
+        };
+        Some(self.if_lasting(Finding {
+            preferred_disk: preferred.map(str::to_owned),
+            ..Finding::salvage(basis, disks, detail)
+        }))
     }
 
     /// Finds replicas whose servers are gone, and says why they are not replaced.

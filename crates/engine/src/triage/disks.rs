@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::commands::{include, is_directory, line};
+use super::commands::{REPLACE, include, is_directory};
 use super::draft::Draft;
 use super::result::{Action, Step};
 use super::steps;
+use super::task::Invocation;
 use crate::copies::StreamKey;
 use crate::jetstream::{absolute, option_words};
 
@@ -17,6 +18,11 @@ const SALVAGE: [&str; 2] = [
     ". Exit code 12 lists what is lost. After any other error, do not continue.",
 ];
 
+const RESTORE_SALVAGE: [&str; 2] = [
+    "Restore the salvage of",
+    ". What a stream has now is saved beside it, and its newer messages stay.",
+];
+
 /// Streams that one command salvages. Other disks can have a wrong history of them.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Group<'a> {
@@ -24,6 +30,8 @@ struct Group<'a> {
     is_copy: bool,
     account: &'a String,
     disks: Vec<&'a String>,
+    /// The disk whose history counts where they differ.
+    preferred: Option<&'a String>,
 }
 
 impl<'a> Draft<'a> {
@@ -53,9 +61,14 @@ impl<'a> Draft<'a> {
             .collect();
         words.extend(option_words("--out", &out));
         let step = Step::new(Action::Salvage, SALVAGE.join(" the copies"));
-        self.steps
-            .push(step.by(line(&["lifeboat", "salvage"], &words)));
-        self.next.backups.push(out);
+        self.push_saving(step.by(Invocation::new(&["salvage"], &words)), out);
+    }
+
+    pub(super) fn move_replica(&mut self, node: &str, key: &StreamKey) {
+        let target = self.directory("damaged", &self.situation.label(key));
+        let mut step = steps::move_replica(node, self.situation.call().server(node), key, &target);
+        step.streams.push(self.situation.label(key));
+        self.steps.push(step);
     }
 
     pub(super) fn save_replicas(&mut self, keys: &[StreamKey]) {
@@ -65,55 +78,48 @@ impl<'a> Draft<'a> {
             None => streams[key].holders().collect(),
         });
         for (group, keys) in groups {
-            let out = self.salvage(&group, &keys);
-            self.next.backups.push(out);
+            let (step, out) = self.salvage(&group, &keys);
+            self.push_saving(step, out);
         }
     }
 
     pub(super) fn salvage_for_restore(&mut self, keys: &[StreamKey]) {
         let findings = self.findings;
         for (group, keys) in self.group(keys, |key| findings[key].nodes.iter().collect()) {
-            let backup = format!("{}/{}", self.salvage(&group, &keys), group.account);
-            let text = [
-                "Restore the salvage of",
-                ". What a stream has now is saved beside it.",
-            ];
-            let words = [
-                "lifeboat",
-                "restore",
-                "account",
-                &backup,
-                "--if-exists",
-                "replace",
-            ];
-            let step = self.step_for(Action::Restore, text, &keys);
+            let (step, out) = self.salvage(&group, &keys);
+            self.steps.push(step);
+            let backup = format!("{out}/{}", group.account);
+            let restore = Invocation::new(
+                &[&["restore", "account", &backup][..], &REPLACE].concat(),
+                &[],
+            );
+            let step = self
+                .step_for(Action::Restore, RESTORE_SALVAGE, &keys)
+                .repeated("while a stream has no leader");
             self.restores_of_salvages
-                .push(self.in_account(step, group.account, &words));
+                .push(self.in_account(step, group.account, restore));
         }
     }
 
     pub(super) fn back_up_memory(&mut self, keys: &[StreamKey]) {
-        let directories = self.back_up(
-            keys,
-            ", which a restart empties. The next plan restores this backup.",
-        );
-        self.next.backups.extend(directories);
+        let reason = ", which a restart empties. The next plan restores this backup.";
+        for (step, directory) in self.backups_of(keys, reason) {
+            self.push_saving(step, directory);
+        }
     }
 
-    /// Returns the directory for each account.
-    pub(super) fn back_up(&mut self, keys: &[StreamKey], reason: &str) -> Vec<String> {
-        let mut directories = Vec::new();
+    /// Returns the step and the directory for each account.
+    pub(super) fn backups_of(&self, keys: &[StreamKey], reason: &str) -> Vec<(Step, String)> {
+        let mut backups = Vec::new();
         for account in BTreeSet::from_iter(keys.iter().map(|key| &key.account)) {
             let keys: Vec<_> = keys.iter().filter(|key| key.account == *account).collect();
             let out = self.directory("saved", self.situation.account_name(account));
             let includes: Vec<_> = keys.iter().flat_map(|key| include(&key.name)).collect();
-            let mut words = vec!["lifeboat", "backup", "account", &out];
-            words.extend(includes.iter().map(String::as_str));
+            let backup = Invocation::new(&["backup", "account", &out], &includes);
             let step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
-            self.steps.push(self.in_account(step, account, &words));
-            directories.push(out);
+            backups.push((self.in_account(step, account, backup), out));
         }
-        directories
+        backups
     }
 
     fn group<'k>(
@@ -131,14 +137,15 @@ impl<'a> Draft<'a> {
                 is_copy: seen.is_some_and(|seen| seen.info.upstreams().next().is_some()),
                 account: &key.account,
                 disks: disks_of(key),
+                preferred: self.findings[key].preferred_disk.as_ref(),
             };
             groups.entry(group).or_default().push(key);
         }
         groups
     }
 
-    /// Returns the directory of the result.
-    fn salvage(&mut self, group: &Group<'_>, keys: &[&StreamKey]) -> String {
+    /// Returns the step, and the directory of its result.
+    fn salvage(&self, group: &Group<'_>, keys: &[&StreamKey]) -> (Step, String) {
         let earlier = self
             .steps
             .iter()
@@ -157,10 +164,14 @@ impl<'a> Draft<'a> {
         words.extend(option_words("--account", group.account));
         words.extend(option_words("--out", &out));
         words.extend(keys.iter().flat_map(|key| include(&key.name)));
-        let step = self.step_for(Action::Salvage, SALVAGE, keys);
-        self.steps
-            .push(step.by(line(&["lifeboat", "salvage"], &words)));
-        out
+        let mut step = self.step_for(Action::Salvage, SALVAGE, keys);
+        if let Some(node) = group.preferred.filter(|_| group.disks.len() > 1) {
+            words.extend(option_words("--prefer", &self.directory("disk", node)));
+            step.add_sentence(&format!(
+                "Where the disks have different messages at one sequence, that of {node} counts. Keep the copies, which have the others."
+            ));
+        }
+        (step.by(Invocation::new(&["salvage"], &words)), out)
     }
 
     /// A backup has what is damaged on the only disk of a stream that does not start, such as the configuration.

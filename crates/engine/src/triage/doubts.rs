@@ -2,13 +2,17 @@
 
 use super::finding::{Finding, list};
 use super::outage::Need;
-use super::result::Case::Unknown;
+use super::result::Case::{Repairing, Unknown};
 use super::result::Condition;
 use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, facts_of};
 use crate::links::Lead;
 use crate::survey::{Health, SeenStream};
 use lifeboat_archive::model::config::Storage;
+use lifeboat_archive::model::parse_time_ns;
+
+/// How long a mirror or source can need to connect again after a restart.
+const RECONNECTION_NS: i64 = 120_000_000_000;
 
 impl Stream<'_> {
     pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Finding> {
@@ -16,8 +20,24 @@ impl Stream<'_> {
             .or_else(|| self.find_absence(seen))
             .or_else(|| {
                 let detail = self.find_oddity(seen).filter(|_| !self.is_dismissed())?;
-                Some(Finding::new(Unknown, detail).dismissed_by(self.pattern_for(None)))
+                if self.has_just_restarted(seen)
+                    && Some(&detail) == self.describe_silence().as_ref()
+                {
+                    return Some(Finding::new(
+                        Repairing,
+                        "it is connecting to its upstream again, after a restart",
+                    ));
+                }
+                Some(self.acceptable(Finding::new(Unknown, detail), None))
             })
+    }
+
+    /// Whether a server has restarted since the creation of the stream, and so recently that copies can still be connecting.
+    fn has_just_restarted(self, seen: &SeenStream) -> bool {
+        let created_ns = seen.info.created.as_deref().and_then(parse_time_ns);
+        let earliest_ns = self.situation.observed.last.time_ns - RECONNECTION_NS;
+        let mut starts_ns = self.situation.starts_ns.values();
+        starts_ns.any(|start_ns| *start_ns > earliest_ns && Some(*start_ns) > created_ns)
     }
 
     fn find_reported_error(self, seen: &SeenStream) -> Option<Finding> {
@@ -47,21 +67,17 @@ impl Stream<'_> {
         let read = format!("; read the backup {}", self.how_to_read(backup));
         let remedy = match first.kind {
             AbsenceKind::PositionGone => "",
-            // It has removed the jobs that are done, and a work queue accepts no position.
-            AbsenceKind::ConsumerGone if seen.info.settings().is_queue() => "; create it again",
-            AbsenceKind::ConsumerGone => {
-                "; create it again from its definition, starting after the ack floor that `lifeboat info` shows for the backup"
-            }
+            AbsenceKind::ConsumerGone => "; `lifeboat restore consumer` brings it back",
             AbsenceKind::MessagesGone | AbsenceKind::StreamGone => &read,
         };
         let detail = format!(
             "it differs from {}: {}{remedy}, or {}",
             backup.map_or_else(|| String::from("its backup"), |backup| self.place(backup)),
             list(&Vec::from_iter(alike.iter().copied().map(Absence::summary))),
-            self.dismissal(Some(first))
+            self.acceptance(Some(first))
         );
-        let can_move = first.kind == AbsenceKind::PositionGone
-            && !self.situation.lost_positions(self.key).is_empty();
+        let can_move =
+            first.consumer.is_some() && !self.situation.lost_consumers(self.key).is_empty();
         let can_republish = first.kind == AbsenceKind::MessagesGone
             && backup.is_some()
             && seen.info.mirror.is_none();
@@ -72,15 +88,14 @@ impl Stream<'_> {
         } else {
             Need::Attention
         };
-        Some(Finding {
+        let finding = Finding {
             need,
             evidence: backup.cloned(),
-            dismissals: alike
-                .iter()
-                .map(|absence| self.pattern_for(Some(absence)))
-                .collect(),
             ..Finding::new(Unknown, detail)
-        })
+        };
+        Some(alike.into_iter().fold(finding, |finding, absence| {
+            self.acceptable(finding, Some(absence))
+        }))
     }
 
     fn find_oddity(self, seen: &SeenStream) -> Option<String> {
@@ -104,7 +119,7 @@ impl Stream<'_> {
             ));
         }
         (self.best_backup().is_none() && self.may_have_begun_again(seen)).then(|| {
-            String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --dismiss if it had nothing")
+            String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --accept if it had nothing")
         })
     }
 

@@ -1,41 +1,54 @@
 //! A plan while its steps are worded.
 
-use super::commands::{Commands, SOME_CONTEXT, line, login_words, show_backup};
+use super::commands::{Commands, show_backup};
 use super::finding::{Findings, list};
 use super::result::{Action, Step};
 use super::situation::Situation;
+use super::task::{Invocation, SOME_CONTEXT, Task};
 use crate::copies::StreamKey;
 use crate::jetstream::option_words;
+
+const SYNC_DISKS: &str =
+    "Run `sync` on each server, because nats-server does not flush a restored stream to its disk.";
 
 /// How the options of the next triage differ from those of this one.
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct NextTriage {
     /// The directories into which the plan saves streams.
     pub(super) backups: Vec<String>,
+    /// The findings that no place can record as intended.
     pub(super) dismissals: Vec<String>,
     /// Whether running servers have the names of the lost ones by then.
     pub(super) has_replaced_servers: bool,
 }
 
 impl NextTriage {
-    /// Returns nothing if the command stays the same.
-    pub(super) fn command(&self, commands: Commands<'_>) -> Option<String> {
+    /// Returns the step that repeats the triage. It has a command only if that changes.
+    pub(super) fn step(&self, commands: Commands<'_>, text: &str) -> Step {
+        let is_changed = *self != Self::default();
+        Step {
+            command: is_changed.then(|| self.invocation(commands).line()),
+            task: Some(Task::Accept(self.dismissals.clone())),
+            ..Step::new(Action::TriageAgain, text)
+        }
+    }
+
+    pub(super) fn backup_words(&self) -> impl Iterator<Item = String> {
+        let directories = self.backups.iter();
+        directories.flat_map(|directory| option_words("--backups", directory))
+    }
+
+    fn invocation(&self, commands: Commands<'_>) -> Invocation {
         let options = commands.options;
-        let mut words = options.system_words.clone();
-        words.extend(options.logins.sources().iter().flat_map(login_words));
-        words.extend_from_slice(&options.backup_words);
+        let mut words = commands.shared_words();
         words.extend_from_slice(&options.triage_words);
-        words.extend(
-            self.backups
-                .iter()
-                .flat_map(|directory| option_words("--backups", directory)),
-        );
+        words.extend(self.backup_words());
         let patterns = options
             .dismissed
             .iter()
             .map(glob::Pattern::as_str)
             .chain(self.dismissals.iter().map(String::as_str));
-        words.extend(patterns.flat_map(|pattern| option_words("--dismiss", pattern)));
+        words.extend(patterns.flat_map(|pattern| option_words("--accept", pattern)));
         if !self.has_replaced_servers {
             words.extend(
                 options
@@ -44,7 +57,7 @@ impl NextTriage {
                     .flat_map(|node| option_words("--lost", node)),
             );
         }
-        (*self != Self::default()).then(|| line(&["lifeboat", "triage"], &words))
+        Invocation::new(&["triage"], &words)
     }
 }
 
@@ -95,8 +108,10 @@ impl<'a> Draft<'a> {
         } else {
             "Run the triage again, and follow its plan."
         };
-        self.steps
-            .push(Step::new(Action::TriageAgain, text).by(self.next.command(self.commands)));
+        if self.steps.iter().any(|step| step.action == Action::Restore) {
+            self.steps.push(Step::new(Action::SyncDisks, SYNC_DISKS));
+        }
+        self.steps.push(self.next.step(self.commands, text));
         self.steps
     }
 
@@ -105,14 +120,56 @@ impl<'a> Draft<'a> {
             .push(self.step_for(action, text, &Vec::from_iter(keys)));
     }
 
-    /// Returns a command that shows the backup of a single stream, or else what the audit finds.
-    pub(super) fn evidence_for(&self, keys: &[StreamKey]) -> String {
+    /// Returns a command that shows the backup of a single stream, or else what the audit finds. An audit compares no messages of
+    /// copies, so the lines about those are their only evidence.
+    pub(super) fn evidence_for(&self, keys: &[StreamKey]) -> Option<Invocation> {
         if let [key] = keys
             && let Some(backup) = &self.findings[key].evidence
         {
-            return show_backup(&backup.path);
+            return Some(show_backup(&backup.path));
         }
-        self.commands.audit(keys)
+        let has_fork = keys
+            .iter()
+            .any(|key| self.situation.forks.contains_key(key));
+        (!has_fork).then(|| self.commands.audit(keys))
+    }
+
+    /// Returns the step that records the losses of these streams as intended, if a place can record any.
+    pub(super) fn acceptance(&self, keys: &[StreamKey]) -> Option<Step> {
+        let names = keys
+            .iter()
+            .flat_map(|key| self.findings[key].acceptances.clone());
+        let mut names = Vec::from_iter(names);
+        names.dedup();
+        let text = match names.len() {
+            0 => return None,
+            1 => [
+                "Record that the loss in",
+                " was intended. That deletes nothing.",
+            ],
+            _ => [
+                "Record that the losses in",
+                " were intended. That deletes nothing. Leave out the names that need a repair.",
+            ],
+        };
+        let mut words = self.commands.shared_words();
+        words.extend(self.next.backup_words());
+        if names.iter().any(|name| name.starts_with('-')) {
+            words.extend([String::from("--")].into_iter().chain(names));
+        } else {
+            words.splice(..0, names);
+        }
+        let step = self.step_for(Action::Accept, text, &Vec::from_iter(keys));
+        Some(step.by(Invocation::new(&["accept"], &words)))
+    }
+
+    /// Adds a step that writes a backup for the next triage.
+    pub(super) fn push_saving(&mut self, step: Step, directory: String) {
+        self.next.backups.push(directory.clone());
+        self.steps.push(Step {
+            saves: Some(directory),
+            ..step
+        });
     }
 
     /// Creates a step whose text has the names of its streams between two parts.
@@ -130,7 +187,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    pub(super) fn in_account(&self, mut step: Step, id: &String, words: &[&str]) -> Step {
+    pub(super) fn in_account(&self, mut step: Step, id: &String, invocation: Invocation) -> Step {
         if !self.situation.logins.contains_key(id) {
             step.text.extend([
                 " Replace ",
@@ -140,6 +197,6 @@ impl<'a> Draft<'a> {
                 ".",
             ]);
         }
-        step.by(self.commands.in_account(id, words))
+        step.by(self.commands.in_account(id, invocation))
     }
 }

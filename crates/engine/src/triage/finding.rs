@@ -26,8 +26,12 @@ pub(super) struct Finding {
     pub(super) nodes: Vec<String>,
     /// The backup that shows what it lacks. For a choice of history, that is the one to restore.
     pub(super) evidence: Option<Backup>,
-    /// The patterns of `--dismiss` that accept it.
+    /// The names with which `lifeboat accept` records it as intended.
+    pub(super) acceptances: Vec<String>,
+    /// The patterns of `--accept` for what no backup shows, so that no place can record it.
     pub(super) dismissals: Vec<String>,
+    /// Of the disks to salvage, the one whose history counts.
+    pub(super) preferred_disk: Option<String>,
     /// The kind and the number of the servers that it lacks.
     pub(super) new_nodes: Option<(Placement, usize)>,
 }
@@ -47,7 +51,9 @@ impl Finding {
             },
             nodes: Vec::new(),
             evidence: None,
+            acceptances: Vec::new(),
             dismissals: Vec::new(),
+            preferred_disk: None,
             new_nodes: None,
         }
     }
@@ -74,11 +80,6 @@ impl Finding {
             nodes: nodes.into_iter().cloned().collect(),
             ..self
         }
-    }
-
-    pub(super) fn dismissed_by(mut self, pattern: String) -> Self {
-        self.dismissals.push(pattern);
-        self
     }
 
     /// Keeps the need of an earlier finding for a quorum, so that the plan still saves its last disk.
@@ -109,9 +110,17 @@ impl Finding {
 
     /// Returns the last sequence that its stream has after the plan, if that is known.
     pub(super) fn end(&self, situation: &Situation, key: &StreamKey) -> Option<u64> {
-        let seen = (situation.seen(key)).filter(|_| self.case == Case::Healthy);
-        (self.backup.as_ref().map(|one| one.last_sequence))
-            .or(seen.map(|one| one.info.state.last_seq))
+        let seen = situation.seen(key).map(|seen| &seen.info);
+        let Some(backup) = &self.backup else {
+            return seen
+                .filter(|_| self.case == Case::Healthy)
+                .map(|info| info.state.last_seq);
+        };
+        // The restore of a purged stream keeps its later sequences.
+        let purged = seen.filter(|info| {
+            info.state.first_seq > backup.last_sequence && !info.settings().is_copy()
+        });
+        Some(purged.map_or(backup.last_sequence, |info| info.state.last_seq))
     }
 
     /// Whether its stream has lost messages, and the user has to decide about its restore.

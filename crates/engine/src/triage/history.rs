@@ -9,7 +9,7 @@ use super::outage::{Basis, Need};
 use super::result::Case::{NeedsSalvage, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Backup, Severity, dismissal_pattern};
+use crate::audit::{Absence, AbsenceKind, Backup, Severity};
 use crate::links::Link;
 use crate::survey::SeenStream;
 use lifeboat_archive::model::{count, parse_time_ns};
@@ -59,7 +59,7 @@ impl Stream<'_> {
             ),
             Some(false) | None => format!(
                 "no server has it: it was lost or deleted ({})",
-                self.dismissal(self.absences().next())
+                self.acceptance(self.absences().next())
             ),
         };
         let finding = match self.best_backup() {
@@ -67,7 +67,7 @@ impl Stream<'_> {
             None => Finding::new(NeedsSalvage, format!("{reason}, and {UNSAVED}"))
                 .needing(Need::Backup, []),
         };
-        finding.dismissed_by(self.pattern_for(self.absences().next()))
+        self.acceptable(finding, self.absences().next())
     }
 
     /// Finds a stream that has lost what its backup has.
@@ -114,17 +114,20 @@ impl Stream<'_> {
             && newest.messages > 0
         {
             let detail = format!(
-                "its backups have two histories: {} has {}, and the later {} has {}",
+                "{}its backups have two histories: {} has {}, and the later {} has {}",
+                self.describe_empty_server(seen),
                 self.place(orphan),
                 count(orphan.messages, "message"),
                 self.place(newest),
                 newest.messages,
             );
-            let pattern = dismissal_pattern(&self.situation.label(self.key), orphan);
-            return Some(choice(Need::ChoiceOfHistory, orphan, detail).dismissed_by(pattern));
+            return Some(
+                self.acceptable(choice(Need::ChoiceOfHistory, orphan, detail), Some(loss)),
+            );
         }
-        let (backup, dismiss) = (self.best_backup()?, self.dismissal(Some(loss)));
-        let (summary, now) = (loss.summary(), count(seen.info.state.messages, "message"));
+        let (backup, dismiss) = (self.best_backup()?, self.acceptance(Some(loss)));
+        let summary = self.describe_empty_server(seen) + &loss.summary();
+        let now = count(seen.info.state.messages, "message");
         let replaced = format!(
             "{summary}, but it has {now} now, and {} has {}; read that {}, or {dismiss}",
             self.place(backup),
@@ -134,7 +137,11 @@ impl Stream<'_> {
         let finding = if self.is_new_copy(seen) {
             Finding::new(Unknown, replaced)
         } else if Self::has_more_than(seen, backup) {
-            choice(Need::Republication, backup, replaced)
+            let need = match Self::has_begun_after(seen, backup) {
+                true => Need::ChoiceOfHistory,
+                false => Need::Republication,
+            };
+            choice(need, backup, replaced)
         } else {
             let mut finding =
                 self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"));
@@ -143,13 +150,33 @@ impl Stream<'_> {
             }
             finding
         };
-        Some(finding.dismissed_by(self.pattern_for(Some(loss))))
+        Some(self.acceptable(finding, Some(loss)))
+    }
+
+    /// Names the cause of a loss, if the only server of the stream has restarted without its messages.
+    fn describe_empty_server(self, seen: &SeenStream) -> String {
+        match Vec::from_iter(seen.replicas.keys())[..] {
+            [node] if seen.peers.len() == 1 && self.situation.has_begun_after_restart(seen) => {
+                format!("{node} has come back without its messages, and ")
+            }
+            _ => String::new(),
+        }
     }
 
     /// An old state of a queue has more jobs than a later one, but they are done.
     fn has_more_than(seen: &SeenStream, backup: &Backup) -> bool {
         seen.info.state.messages >= backup.messages.max(1)
             && (backup.messages == 0 || !seen.ends_before(backup.last_sequence, backup.taken_at))
+    }
+
+    /// Whether it has newer messages at the sequences of the backup. Only a restore then brings back the order and the consumers.
+    fn has_begun_after(seen: &SeenStream, backup: &Backup) -> bool {
+        let saved_ns = backup.taken_at.unix_timestamp_nanos();
+        seen.info.mirror.is_none()
+            && seen.replicas.values().all(|replica| {
+                replica.state.first_seq <= backup.last_sequence
+                    && replica.first_time_ns.map(i128::from) > Some(saved_ns)
+            })
     }
 
     /// Whether it was created after its backup, and has copied upstreams that need no restore. That is the remedy for a copy

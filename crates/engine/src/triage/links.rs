@@ -113,7 +113,7 @@ impl<'a> Stream<'a> {
             return None;
         };
         Some(format!(
-            "{}; {}back it up, delete it, and create it again, or pass --dismiss{}",
+            "{}; {}back it up, delete it, and create it again, or pass --accept{}",
             fork.describe(&self.situation.label(link.upstream.as_ref()?)),
             self.advice_to_wait(),
             self.deletion_warning()
@@ -151,7 +151,7 @@ impl<'a> Stream<'a> {
         Some(format!("it {lack}"))
     }
 
-    fn describe_silence(self) -> Option<String> {
+    pub(super) fn describe_silence(self) -> Option<String> {
         let upstream = self.situation.links().find_silent(self.key)?;
         Some(format!(
             "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"
@@ -202,11 +202,11 @@ impl<'a> Stream<'a> {
         let Self { situation, key, .. } = self;
         let surplus = (situation.surpluses.get(key)).filter(|_| !self.is_dismissed())?;
         let detail = format!(
-            "{}, or pass --dismiss{}",
+            "{}, or pass --accept{}",
             describe_surplus(*surplus),
             self.deletion_warning()
         );
-        Some(Finding::new(Unknown, detail).dismissed_by(self.pattern_for(None)))
+        Some(self.acceptable(Finding::new(Unknown, detail), None))
     }
 
     /// Returns the basis of a copy's restore if its upstreams decide it. No copy is restored before an upstream, and a mirror
@@ -263,6 +263,7 @@ impl<'a> Stream<'a> {
         })?;
         changed.keep_lost_quorum(own);
         changed.dismissals.clone_from(&own.dismissals);
+        changed.acceptances.clone_from(&own.acceptances);
         Some(changed)
     }
 

@@ -40,6 +40,8 @@ pub(super) enum Measure {
     RestoreOtherHistory(Vec<StreamKey>),
     RepublishBackups(Vec<StreamKey>),
     RestorePositions(Vec<StreamKey>),
+    /// Move the files of a stream out of the store of a stopped server.
+    MoveReplica(String, StreamKey),
     FindBackups(Vec<StreamKey>),
     FindStreams,
     FollowLines(Vec<StreamKey>),
@@ -57,6 +59,7 @@ pub(super) enum Question {
     OtherHistory,
     SavedMessages,
     LostPositions,
+    DamagedReplica,
     NoBackup,
     Oddity,
     StuckStreams,

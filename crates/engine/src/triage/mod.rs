@@ -1,4 +1,4 @@
-//! Says what to do after a failure. It only reads, and needs no meta leader.
+//! Says what to do after a failure. It only reads, and needs no meta leader. A step can have a task, which the caller carries out.
 //!
 //! A silent server can be lost, slow or cut off, and nothing in the cluster shows which. So only the user declares it lost,
 //! and no step deletes anything while a silent server is undeclared.
@@ -10,6 +10,7 @@ mod accounts;
 mod assessment;
 mod commands;
 mod comparison;
+mod consumers;
 mod diagnosis;
 mod disks;
 mod doubts;
@@ -25,7 +26,8 @@ mod outage;
 mod plan;
 #[cfg(test)]
 mod plan_tests;
-mod positions;
+
+mod problem;
 #[cfg(test)]
 mod recordings;
 mod restores;
@@ -38,6 +40,7 @@ mod steps;
 mod stores;
 mod stream;
 mod surplus;
+mod task;
 mod unstarted;
 mod variables;
 mod wording;
@@ -48,3 +51,5 @@ pub use result::{
     Triage, Verdict,
 };
 pub use run::triage;
+#[doc(hidden)]
+pub use task::{Invocation, MetaRequest, Task};

@@ -116,6 +116,7 @@ impl Situation {
             .boxed()
             .await;
         self.find_dropped_messages(logins, deadline).boxed().await;
+        self.find_read_only_logins(logins, deadline).boxed().await;
     }
 
     /// Asks for what the first survey does not show, and adds the health to the observation. Returns the logins that work.
@@ -209,17 +210,11 @@ impl Situation {
         accounts: &BTreeSet<String>,
         logins: &mut AccountLogins,
     ) {
-        let sessions = options.logins.connect(system, accounts).await;
-        logins.extend(
-            sessions
-                .by_account
-                .into_iter()
-                .map(|(id, one)| (id, one.connection)),
-        );
-        sessions
-            .failures
-            .into_iter()
-            .for_each(|(_, reason)| self.open_checks.skip_check(reason));
+        let (connections, failures) = options.logins.open_accounts(system, accounts).await;
+        logins.extend(connections);
+        for reason in failures {
+            self.open_checks.skip_check(reason);
+        }
         let logins = &*logins;
         let led = logins.iter().filter(|_| first.roll_call.is_led());
         let lists =
@@ -252,7 +247,7 @@ impl Situation {
                 || self.jwts.as_ref().is_some_and(|ids| !ids.contains(id))
             {
                 self.open_checks
-                    .skip_check(format!("account {name} is dismissed"));
+                    .skip_check(format!("account {name} is accepted as deleted"));
                 self.expired.remove(id);
                 let Observation { health, last, .. } = &mut self.observed;
                 health.unknown_accounts.remove(id);

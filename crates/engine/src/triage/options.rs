@@ -26,6 +26,8 @@ pub struct TriageOptions {
     pub backup_words: Vec<String>,
     /// Further options with which a step repeats the triage, such as `--time-limit` and `2m`.
     pub triage_words: Vec<String>,
+    /// The files with the keys of encrypted repositories, for the commands of the steps.
+    pub identities: Vec<String>,
     /// What has no response in this time is unknown.
     pub within: Duration,
 }
@@ -55,6 +57,7 @@ impl Default for TriageOptions {
             system_words: Vec::new(),
             backup_words: Vec::new(),
             triage_words: Vec::new(),
+            identities: Vec::new(),
             within: Duration::from_secs(12),
         }
     }

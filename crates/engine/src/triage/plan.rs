@@ -9,64 +9,8 @@ use std::collections::BTreeSet;
 use super::measure::{Measure, Question};
 use super::outage::ServerState::{Empty, Full, JetstreamOff, Lost, Silent, Slow, Working};
 use super::outage::{Basis, GroupState, MetaState, Need, Outage, StreamState};
+use super::problem::Problem;
 use crate::copies::StreamKey;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Problem {
-    AbsentServers,
-    UnusableAccounts,
-    IrremovableServers,
-    LostServers,
-    /// A restore could place a stream on a full server, so it waits for the next plan.
-    FullServers,
-    NoMetaLeader,
-    FullAccounts,
-    /// Neither the servers nor the backups have a stream.
-    NoStreams,
-    /// The servers work. Streams may have problems.
-    None,
-}
-
-impl Problem {
-    pub(super) fn of(outage: &Outage) -> Self {
-        let has_lost_server = outage.has_server(&[Lost]);
-        let table = [
-            (
-                Self::AbsentServers,
-                outage.has_server(&[Silent, Slow, JetstreamOff]),
-            ),
-            (Self::UnusableAccounts, outage.has_unusable_account),
-            (
-                Self::IrremovableServers,
-                has_lost_server && !can_remove_servers(outage),
-            ),
-            (Self::LostServers, has_lost_server),
-            (Self::FullServers, outage.has_server(&[Full])),
-            (Self::NoMetaLeader, outage.meta != MetaState::Led),
-            (Self::FullAccounts, !outage.full_accounts.is_empty()),
-            (Self::NoStreams, outage.streams.is_empty()),
-        ];
-        let first = table.into_iter().find(|(_, applies)| *applies);
-        first.map_or(Self::None, |(problem, _)| problem)
-    }
-}
-
-/// Whether the removal of lost servers works, and loses nothing that their replacement would keep.
-fn can_remove_servers(outage: &Outage) -> bool {
-    // Streams do not move to another region, and empty servers can't lower a quorum.
-    if outage.has_silent_region || !outage.has_server(&[Working, Full]) {
-        return false;
-    }
-    // Before 2.15, a removal needs every quorum, and resets the single consumers of a stream on the other servers.
-    // A server that joins after it may never get its replicas.
-    let is_harmed = |stream: &StreamState| match stream.group {
-        GroupState::Complete => stream.lacks_servers,
-        GroupState::Reduced => stream.lacks_servers || stream.has_single_consumer,
-        GroupState::NoQuorum => true,
-    };
-    outage.can_lower_quorums
-        || (outage.meta != MetaState::NoQuorum && !outage.streams.values().any(is_harmed))
-}
 
 pub(super) fn plan(outage: &Outage) -> Vec<Measure> {
     let mut plan = Plan::new(outage);
@@ -174,11 +118,14 @@ impl Plan<'_> {
             .is_empty()
         {
             self.restart(&self.nodes_for(Need::Restart));
-            self.ask(Question::StuckStreams, &[Need::Time], |remedy, _| {
-                let nodes = remedy.nodes_for(Need::Time);
-                remedy.save_replicas(|stream| stream.need == Need::Time);
-                remedy.restart(&nodes);
-            });
+            self.replace_damaged_replicas();
+            let stuck = self.outage.streams_needing(&[Need::Time]);
+            if !stuck.is_empty() {
+                self.decide(Question::StuckStreams, stuck, |remedy| {
+                    remedy.save_replicas(|stream| stream.need == Need::Time);
+                    remedy.restart(&remedy.nodes_for(Need::Time));
+                });
+            }
             let stragglers = &self.outage.stragglers;
             if !stragglers.is_empty() {
                 self.decide(Question::StuckServers, Vec::new(), |remedy| {
@@ -188,24 +135,40 @@ impl Plan<'_> {
         }
     }
 
+    /// One server at a time, so that every stream keeps its quorum.
+    fn replace_damaged_replicas(&mut self) {
+        let Some(node) = self.nodes_for(Need::NewReplica).into_iter().next() else {
+            return;
+        };
+        let is_damaged =
+            |stream: &StreamState| stream.need == Need::NewReplica && stream.nodes.contains(&node);
+        let streams = self.outage.streams_where(is_damaged);
+        self.decide(Question::DamagedReplica, streams.clone(), |remedy| {
+            remedy.save_memory(std::slice::from_ref(&node));
+            remedy.measures.push(Measure::Stop(node.clone()));
+            let moves = streams
+                .into_iter()
+                .map(|key| Measure::MoveReplica(node.clone(), key));
+            remedy.measures.extend(moves);
+            remedy.measures.push(Measure::Start(node.clone()));
+        });
+    }
+
     fn ask_about_suspicions(&mut self) {
         let losses = [
             Need::Restore(Basis::Suspicion),
             Need::Salvage(Basis::Suspicion),
         ];
-        self.ask(Question::LostMessages, &losses, |remedy, _| {
+        self.ask_each(Question::LostMessages, &losses, |remedy| {
             remedy.stop_clients(Basis::Suspicion);
             remedy.salvage(Basis::Suspicion);
             remedy.restore(Basis::Suspicion);
         });
-        self.ask(
-            Question::OtherHistory,
-            &[Need::ChoiceOfHistory],
-            |remedy, streams| {
-                remedy.for_streams(Measure::StopClients, streams.clone());
-                remedy.for_streams(Measure::RestoreOtherHistory, streams);
-            },
-        );
+        self.ask_each(Question::OtherHistory, &[Need::ChoiceOfHistory], |remedy| {
+            let streams = remedy.outage.streams_needing(&[Need::ChoiceOfHistory]);
+            remedy.for_streams(Measure::StopClients, streams.clone());
+            remedy.for_streams(Measure::RestoreOtherHistory, streams);
+        });
         self.offer(
             Question::SavedMessages,
             Need::Republication,
@@ -257,8 +220,13 @@ impl<'a> Plan<'a> {
         self.for_streams(Measure::SaveReplicas, on_disk);
     }
 
-    /// Servers restart one after another, so only a stream in the memory of a single server is lost.
     fn restart(&mut self, nodes: &[String]) {
+        self.save_memory(nodes);
+        self.for_servers(Measure::Restart, nodes);
+    }
+
+    /// Servers restart one after another, so only a stream in the memory of a single server is lost.
+    fn save_memory(&mut self, nodes: &[String]) {
         let volatile = self.outage.streams_where(|stream| {
             stream.is_in_memory && matches!(&stream.holders[..], [only] if nodes.contains(only))
         });
@@ -269,7 +237,6 @@ impl<'a> Plan<'a> {
         self.for_streams(Measure::StopClients, savable.clone());
         self.for_streams(Measure::BackUp, savable);
         self.for_streams(Measure::WarnOfMemory, unsavable);
-        self.for_servers(Measure::Restart, nodes);
     }
 
     fn stop_clients(&mut self, basis: Basis) {
@@ -328,25 +295,24 @@ impl<'a> Plan<'a> {
         nodes.into_iter().cloned().collect()
     }
 
-    /// Asks a question about the streams with these needs, if there are any.
-    fn ask(
-        &mut self,
-        question: Question,
-        needs: &[Need],
-        add_remedy: impl FnOnce(&mut Self, Vec<StreamKey>),
-    ) {
-        let streams = self.outage.streams_needing(needs);
-        if !streams.is_empty() {
-            self.decide(question, streams.clone(), |remedy| {
-                add_remedy(remedy, streams)
+    /// Asks a question for each stream with these needs. Its remedy sees an outage in which the other streams need nothing.
+    fn ask_each(&mut self, question: Question, needs: &[Need], add_remedy: impl Fn(&mut Plan<'_>)) {
+        for streams in self.outage.group_for_questions(needs) {
+            let outage = self.outage.limited_to(&streams);
+            let mut remedy = Plan::new(&outage);
+            add_remedy(&mut remedy);
+            self.measures.push(Measure::Decide {
+                question,
+                streams,
+                remedy: remedy.measures,
             });
         }
     }
 
     /// Asks a question whose remedy is a single measure.
     fn offer(&mut self, question: Question, need: Need, measure: fn(Vec<StreamKey>) -> Measure) {
-        self.ask(question, &[need], |remedy, streams| {
-            remedy.for_streams(measure, streams)
+        self.ask_each(question, &[need], |remedy| {
+            remedy.for_streams(measure, remedy.outage.streams_needing(&[need]));
         });
     }
 

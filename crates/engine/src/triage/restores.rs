@@ -2,25 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::commands::{is_directory, line, pin};
+use super::commands::{REPLACE, is_directory, pin};
 use super::draft::Draft;
 use super::finding::list;
 use super::links::resolve_saved;
 use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
-use crate::audit::{Backup, dismissal_pattern};
+use super::task::Invocation;
+use crate::audit::{Backup, SavedSystem};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::absolute;
+use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::model::group_by_upstreams;
 use lifeboat_archive::offline::is_mirror;
 
 const RESTORE: [&str; 2] = [
     "Restore",
-    ". Consumers return to their positions in the backup. What a stream has now is saved first.",
+    ". Consumers return to their positions in the backup. What a stream has now is saved first, and its newer messages stay.",
 ];
 const DRY_RUN: [&str; 2] = [
     "Run the restore with --dry-run first, and follow what it says about",
     ": a copy can skip or repeat messages.",
+];
+const REPUBLISH: [&str; 2] = [
+    "Publish the messages of the backup that",
+    " lacks. Its consumers receive them as new messages, also jobs that are done. --dry-run counts them, and --subject and --since select some.",
 ];
 const WHILE_LEADERLESS: &str = "while a stream has no leader";
 
@@ -76,6 +81,7 @@ impl Draft<'_> {
                 step.text.push_str(" A backup that ran during a failure gives exit code 12: continue if these streams were restored.");
             }
             step.text.extend(self.describe_lacking_logins(&keys));
+            step.text.extend(self.describe_read_only_logins(&keys));
             let step = step.by(commands.restore_streams((saved, at), &keys, is_everything));
             restores.push((keys, step));
         }
@@ -102,24 +108,25 @@ impl Draft<'_> {
             && systems.all(|system| system == first)
     }
 
-    /// The next triage ignores the later backups, whose messages the restore replaces.
+    pub(super) fn restore_foreign_system(&mut self, saved: &SavedSystem) {
+        let text = "Restore all of its streams. Then take a backup; a repository needs --adopt-account for that.";
+        let accounts = saved.record.accounts.keys();
+        let keys = Vec::from_iter(accounts.map(|id| StreamKey::new(id, "")));
+        let restore =
+            self.commands
+                .restore_streams((saved, "last-good"), &Vec::from_iter(&keys), true);
+        self.steps
+            .push(Step::new(Action::Restore, text).by(restore));
+    }
+
     pub(super) fn restore_other_histories(&mut self, keys: &[StreamKey]) {
-        let options = self.commands.options;
         let mut restores = Vec::new();
         for key in keys {
-            let Some(backup) = &self.findings[key].evidence else {
-                continue;
-            };
-            let at = options.moment_of(key, backup).unwrap_or("latest");
-            restores.push((vec![key], self.restore_stream(key, backup, at)));
-            let newest = options
-                .backups
-                .iter()
-                .find_map(|all| all.recent(key).next());
-            if let Some((later, _)) = newest.filter(|(newest, _)| *newest != backup) {
-                self.next
-                    .dismissals
-                    .push(dismissal_pattern(&self.situation.label(key), later));
+            if let Some(backup) = &self.findings[key].evidence {
+                restores.push((
+                    vec![key],
+                    self.restore_stream(key, backup, self.moment_of(key, backup)),
+                ));
             }
         }
         let is_copied = |copy| {
@@ -135,7 +142,9 @@ impl Draft<'_> {
             .cloned()
             .collect();
         if !copies.is_empty() {
-            self.back_up(&copies, ". A copy can have messages that are in no other backup: publish those again too, after the restore.");
+            let reason = ". A copy can have messages that are in no other backup; `lifeboat republish` adds those after the restore.";
+            let backups = self.backups_of(&copies, reason);
+            self.steps.extend(backups.into_iter().map(|(step, _)| step));
             for (_, step) in &mut restores {
                 step.add_sentence("If exit code 12 says that a copy is ahead, continue: the next plan deals with that.");
             }
@@ -185,12 +194,38 @@ impl Draft<'_> {
         });
         (!logins.is_empty() && !ids.is_empty()).then(|| {
             let names = list(ids.into_iter().map(|id| self.situation.account_name(id)));
-            format!(" Add a login of {names}. For an account with a new key or name, use `lifeboat restore account` instead, then pass --dismiss.")
+            format!(" Add a login of {names}. For an account with a new key or name, use `lifeboat restore account` instead, then pass --accept.")
         })
     }
 
-    /// Returns the words that name the backup of a single stream.
-    fn source_words(&self, key: &StreamKey, Backup { path, .. }: &Backup, at: &str) -> Vec<String> {
+    fn describe_read_only_logins(&self, keys: &[&StreamKey]) -> Option<String> {
+        let ids = self.situation.read_only_logins.iter();
+        let ids = ids.filter(|id| keys.iter().any(|key| key.account == **id));
+        let names = list(ids.map(|id| self.situation.account_name(id)));
+        (!names.is_empty()).then(|| {
+            format!(" The login of {names} may not restore streams. Use a user with the permissions for restores, which the command lists.")
+        })
+    }
+
+    /// Returns the value of `--at` for a backup of a single stream.
+    fn moment_of(&self, key: &StreamKey, backup: &Backup) -> &str {
+        self.commands
+            .options
+            .moment_of(key, backup)
+            .unwrap_or("latest")
+    }
+
+    /// Returns the words that name the backup of a single stream. The first is its directory or its name.
+    pub(super) fn source_words(&self, key: &StreamKey, backup: &Backup) -> Vec<String> {
+        self.source_words_at(key, backup, self.moment_of(key, backup))
+    }
+
+    fn source_words_at(
+        &self,
+        key: &StreamKey,
+        Backup { path, .. }: &Backup,
+        at: &str,
+    ) -> Vec<String> {
         if is_directory(path) {
             return vec![absolute(path)];
         }
@@ -198,51 +233,33 @@ impl Draft<'_> {
         let newest =
             backups.and_then(|all| all.accounts.get(&key.account)?.newest_points.get(path));
         let words = [
-            &*key.name,
-            "--repo",
-            &path.to_string_lossy(),
-            "--at",
-            &pin(at, newest.copied()),
+            vec![key.name.clone()],
+            option_words("--repo", &path.to_string_lossy()),
+            option_words("--at", &pin(at, newest.copied())),
+            self.commands.identity_for(path),
         ];
-        words
-            .iter()
-            .chain(self.commands.identity_for(path))
-            .map(|word| (*word).to_owned())
-            .collect()
+        words.concat()
     }
 
+    /// The messages come back with new sequences, so the difference from the backup stays.
     pub(super) fn republish_backups(&mut self, keys: &[StreamKey]) {
         for key in keys {
-            let Some(backup) = &self.findings[key].evidence else {
-                continue;
-            };
-            let at = self
-                .commands
-                .options
-                .moment_of(key, backup)
-                .unwrap_or("latest");
-            let text = [
-                "Print the backup of",
-                ", and publish the messages that you need again, for example with `examples/republish.py`. Leave out those that the stream has, and jobs that are done.",
-            ];
-            let command = line(&["lifeboat", "cat"], &self.source_words(key, backup, at));
-            self.steps
-                .push(self.step_for(Action::Republish, text, &[key]).by(command));
-            self.next
-                .dismissals
-                .extend_from_slice(&self.findings[key].dismissals);
+            if let Some(backup) = &self.findings[key].evidence {
+                let republish = Invocation::new(&["republish"], &self.source_words(key, backup));
+                let step = Step {
+                    destructive: true,
+                    ..self.step_for(Action::Republish, REPUBLISH, &[key])
+                };
+                self.steps
+                    .push(self.in_account(step, &key.account, republish));
+            }
         }
+        self.steps.extend(self.acceptance(keys));
     }
 
     fn restore_stream(&self, key: &StreamKey, backup: &Backup, at: &str) -> Step {
-        let source = self.source_words(key, backup, at);
-        let source: Vec<_> = source.iter().map(String::as_str).collect();
-        let words = [
-            &["lifeboat", "restore", "stream"],
-            &source[..],
-            &["--if-exists", "replace"],
-        ]
-        .concat();
+        let mut words = self.source_words_at(key, backup, at);
+        words.extend(REPLACE.map(str::to_owned));
         let mut step = self
             .step_for(Action::Restore, RESTORE, &[key])
             .repeated(WHILE_LEADERLESS);
@@ -250,23 +267,30 @@ impl Draft<'_> {
         if (config.into_iter().flat_map(UpstreamName::all_of)).any(|one| one.api.is_some()) {
             step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown. Then continue: a triage with both logins compares the messages that the stream still has, and lists the others as not checked.");
         }
-        self.in_account(step, &key.account, &words)
+        step.text.extend(self.describe_read_only_logins(&[key]));
+        self.in_account(
+            step,
+            &key.account,
+            Invocation::new(&["restore", "stream"], &words),
+        )
     }
 
+    /// A mirror has to fit its upstream, so its restore can't keep its newer messages.
     fn republish(&mut self, keys: &[StreamKey]) {
         let mut replaced = Vec::from_iter(keys);
         replaced.retain(|key| {
             let seen = self.situation.seen(key);
             seen.zip(self.findings[*key].evidence.as_ref())
                 .is_some_and(|(one, backup)| {
-                    one.info.state.messages > 0
+                    one.info.mirror.is_some()
+                        && one.info.state.messages > 0
                         && !one.ends_before(backup.last_sequence, backup.taken_at)
                 })
         });
         if !replaced.is_empty() {
             let text = [
-                "Publish the newer messages of",
-                " again, if you need them; those of a mirror to its upstream. `lifeboat cat` prints them from the directory that the restore has named, and `examples/republish.py` publishes them. Leave out those that the backup has too.",
+                "If you need the newer messages of",
+                ", publish them to the upstream with `lifeboat republish DIRECTORY --stream UPSTREAM`. The restore has named the directory.",
             ];
             self.steps
                 .push(self.step_for(Action::Republish, text, &replaced));

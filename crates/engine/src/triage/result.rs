@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use super::task::{Command, Task};
 use crate::audit::Unchecked;
 use crate::survey::Quorum;
 
@@ -117,7 +118,7 @@ pub enum Action {
     RestartNode,
     /// Restore streams.
     Restore,
-    /// Publish the messages again that a restore has replaced.
+    /// Publish the messages of a backup that a stream lacks.
     Republish,
     /// Repeat the triage.
     TriageAgain,
@@ -131,8 +132,14 @@ pub enum Action {
     StartNode,
     /// Start an empty server under the name of a lost one.
     ReplaceNode,
-    /// Move a consumer to its position in a backup.
+    /// Bring a consumer back to its position in a backup.
     MoveConsumer,
+    /// Record that a loss was intended.
+    Accept,
+    /// Flush the disks of the servers after a restore.
+    SyncDisks,
+    /// Move the files of a damaged replica out of a stopped server's store.
+    MoveReplica,
 }
 
 impl fmt::Display for Case {
@@ -233,6 +240,14 @@ pub struct Step {
     pub wait_seconds: u64,
     /// The answers of a decision. Its command only shows the evidence.
     pub answers: Vec<Answer>,
+    /// What its command does.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub task: Option<Task>,
+    /// The directory that it writes, and that the next triage needs as a backup.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub saves: Option<String>,
 }
 
 /// One way to decide.
@@ -263,7 +278,8 @@ pub enum AnswerKind {
 impl Step {
     pub(super) fn new(action: Action, text: impl Into<String>) -> Self {
         use Action::{
-            MoveConsumer, RebuildCluster, RemoveNode, ReplaceNode, RescueMetaGroup, Restore,
+            MoveConsumer, MoveReplica, RebuildCluster, RemoveNode, ReplaceNode, RescueMetaGroup,
+            Restore,
         };
         Self {
             action,
@@ -275,6 +291,7 @@ impl Step {
                     | RebuildCluster
                     | Restore
                     | MoveConsumer
+                    | MoveReplica
             ),
             text: text.into(),
             command: None,
@@ -285,6 +302,8 @@ impl Step {
             repeat_seconds: 0,
             wait_seconds: 0,
             answers: Vec::new(),
+            task: None,
+            saves: None,
         }
     }
 
@@ -308,9 +327,11 @@ impl Step {
         self
     }
 
-    pub(super) fn by(self, command: impl Into<Option<String>>) -> Self {
+    pub(super) fn by(self, command: impl Into<Command>) -> Self {
+        let Command { line, task } = command.into();
         Self {
-            command: command.into(),
+            command: Some(line),
+            task,
             ..self
         }
     }

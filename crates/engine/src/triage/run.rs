@@ -67,6 +67,9 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
                 count(streams.len() as u64, "stream")
             )
         }
+        Verdict::Undecided if worst == Case::Healthy && steps.len() == 1 => String::from(
+            "The servers and their streams work, but a check has not finished; its line says what it needs.",
+        ),
         Verdict::Undecided => summarize(&outage).unwrap_or_else(|| {
             String::from("The servers work, but a repair or a check has not finished.")
         }),
@@ -178,7 +181,7 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
 
 fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &mut Facts) {
     if backups.is_empty() && backups.ignored.is_empty() {
-        facts.check_unanswered("streams that were lost, because no backup of this system was found in a repository, or within four levels of directories. If the cluster has a new name, use `lifeboat restore system`");
+        facts.check_unanswered("streams that were lost, because no backup of this system was found in a repository, or within four levels of directories. If you have restored onto a cluster with a new name, take a backup; a repository needs --adopt-account for that");
     }
     if !backups.is_empty() {
         backups.note_unsaved_accounts(&situation.observed.last, |_, _| true, facts);
@@ -192,7 +195,7 @@ fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &
         && situation.absences.is_empty()
         && !backups.is_empty()
     {
-        facts.check_unanswered("whether the system has lost everything: it has no stream, and --dismiss hides all that it had");
+        facts.check_unanswered("whether the system has lost everything: it has no stream, and --accept hides all that it had");
     }
     backups
         .ignored

@@ -9,9 +9,9 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::result::NodeState;
-use crate::audit::{Absence, Difference, Obstacle, Severity, Unchecked, compare_replicas};
+use crate::audit::{Absence, Backup, Difference, Obstacle, Severity, Unchecked, compare_replicas};
 use crate::copies::{StreamKey, short_hash};
-use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::jetstream::{Connection, StreamInfo};
 use crate::links::{Creation, Fork, Position, Recollection, Restart, SurveyedLinks};
 use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
 use lifeboat_archive::model::parse_time_ns;
@@ -48,6 +48,15 @@ impl OpenChecks {
 pub(super) struct UnfitBackup {
     pub(super) copy: (StreamKey, OffsetDateTime),
     pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
+}
+
+/// A consumer that is gone, or has started again.
+#[derive(Clone, Copy)]
+pub(super) struct LostConsumer<'a> {
+    pub(super) name: &'a str,
+    pub(super) backup: &'a Backup,
+    /// The lost position of a consumer that exists.
+    pub(super) ack_floor: Option<u64>,
 }
 
 /// How far a stream has copied one of its sources.
@@ -106,6 +115,9 @@ pub(super) struct Situation {
     pub(super) system_login: Vec<String>,
     /// Those of each account that has a login, by id.
     pub(super) logins: BTreeMap<String, Vec<String>>,
+    /// The accounts that have lost streams, and whose logins may not restore them.
+    #[cfg_attr(test, serde(default))]
+    pub(super) read_only_logins: BTreeSet<String>,
     /// The streams that the meta leader lists, for the accounts with a login.
     pub(super) listed: BTreeMap<String, Vec<String>>,
     #[cfg_attr(test, serde(skip))]
@@ -234,17 +246,26 @@ impl Situation {
             })
     }
 
-    /// Returns the consumers that can be moved back, each with its saved ack floor. A queue would drop jobs.
-    pub(super) fn lost_positions(&self, key: &StreamKey) -> Vec<(&ConsumerInfo, u64)> {
-        let seen = self
+    /// Returns the consumers that a restore can create or move. A queue would drop jobs in a move.
+    pub(super) fn lost_consumers(&self, key: &StreamKey) -> Vec<LostConsumer<'_>> {
+        let is_queue = self
             .seen(key)
-            .filter(|seen| !seen.info.settings().is_queue());
+            .is_some_and(|seen| seen.info.settings().is_queue());
         let absences = self.absences.get(key).into_iter().flatten();
-        let positions = absences.filter_map(|absence| {
-            let consumer = seen?.consumers.get(absence.consumer.as_ref()?)?;
-            consumer.as_ref().zip(absence.ack_floor)
+        let consumers = absences.filter_map(|absence| {
+            Some(LostConsumer {
+                // An encrypted repository has only a digest of the name.
+                name: absence
+                    .consumer
+                    .as_deref()
+                    .filter(|name| !name.starts_with('*'))?,
+                backup: absence.backup()?,
+                ack_floor: absence.ack_floor,
+            })
         });
-        positions.collect()
+        consumers
+            .filter(|consumer| !is_queue || consumer.ack_floor.is_none())
+            .collect()
     }
 
     /// Returns the accounts that have streams, and whose JWT or configuration the servers lack.

@@ -1,9 +1,9 @@
 //! The texts of the steps that need little more than a name.
 
-use serde_json::json;
-
-use super::commands::{Commands, line};
+use super::commands::Commands;
 use super::result::{Action, NodeState, Step};
+use super::task::{Command, MetaRequest, Task, line};
+use crate::copies::StreamKey;
 use crate::jetstream::quote;
 use crate::survey::{Placement, Server};
 
@@ -108,9 +108,29 @@ pub(super) fn copy_store(node: &str, server: Option<&Server>, target: &str) -> S
         text.extend([" Replace ", SOME_STORE, " by its `store_dir`."]);
     }
     let store = server.map_or(SOME_STORE, |server| server.setting("store_dir"));
-    Step::new(Action::CopyStore, text)
-        .on(node)
-        .by(line(&["cp", "-a", "--", store, target], &[]))
+    Step::new(Action::CopyStore, text).on(node).by(Command {
+        line: line(&["cp", "-a", "--", store, target], &[]),
+        task: Some(Task::AwaitCopy(target.to_owned())),
+    })
+}
+
+/// The files go beside the store, so they stay on their disk.
+pub(super) fn move_replica(
+    node: &str,
+    server: Option<&Server>,
+    key: &StreamKey,
+    target: &str,
+) -> Step {
+    let store = server.map_or(SOME_STORE, |server| server.setting("store_dir"));
+    let files = format!("{store}/{}/streams/{}", key.account, key.name);
+    let text = format!(
+        "On {node}, move the files of {} aside, and keep them. The server then copies the stream from the other replicas.",
+        key.name
+    );
+    Step::new(Action::MoveReplica, text).on(node).by(Command {
+        line: line(&["mv", "--", &files, &format!("{store}/../{target}")], &[]),
+        task: None,
+    })
 }
 
 /// All responding members have to vote, so the one with the newest log wins.
@@ -121,12 +141,10 @@ pub(super) fn rescue(commands: Commands<'_>) -> Step {
         .meta_quorum()
         .map_or(1, |group| group.responding.min(group.needed));
     let text = "Lower the quorum of the meta group for five minutes. If a lost server still runs anywhere, this splits the cluster.";
-    let request =
-        commands.system_request("$JS.API.META.RESCUE", &json!({ "quorum_needed": quorum }));
-    // Each server responds, and an empty one refuses. By default, `nats` prints only the first response.
+
     Step::new(Action::RescueMetaGroup, text)
         .repeated("until any response has \"new_quorum\"")
-        .by(format!("{request} --replies 0"))
+        .by(commands.system_request(MetaRequest::LowerQuorum(quorum)))
 }
 
 pub(super) fn remove(commands: Commands<'_>, node: &str) -> Step {
@@ -141,15 +159,15 @@ pub(super) fn remove(commands: Commands<'_>, node: &str) -> Step {
     if call.servers.len() == 1 {
         step.text += " Without a response for 30 seconds, start one new server first: the last one does nothing if it has restarted alone.";
     }
-    // After a restart, the leader knows only the id.
+
     let id = call
         .absent()
         .find(|member| member.name == node)
-        .map(|member| &member.id);
-    step.by(commands.system_request(
-        "$JS.API.SERVER.REMOVE",
-        &json!({ "peer": node, "peer_id": id }),
-    ))
+        .map(|member| member.id.clone());
+    step.by(commands.system_request(MetaRequest::Remove {
+        name: node.to_owned(),
+        id,
+    }))
 }
 
 pub(super) fn add(placement: &Placement, unique_tag: &str) -> Step {

@@ -1,5 +1,6 @@
 //! Asks for what a survey does not show: which servers have started empty, and which have dropped damaged messages.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -34,6 +35,26 @@ impl Situation {
                 self.empty_servers.insert(node.clone());
             }
         }
+    }
+
+    /// Backup users lack the permissions for restores. The probe changes nothing, and is sent only for a stream with a loss.
+    pub(super) async fn find_read_only_logins(
+        &mut self,
+        logins: &AccountLogins,
+        deadline: Instant,
+    ) {
+        let lost = self
+            .absences
+            .keys()
+            .filter(|key| self.has_certain_loss(key) && self.call().is_led());
+        let examples = BTreeMap::from_iter(lost.map(|key| (&key.account, &key.name)));
+        let probes = for_each_account(examples.into_iter().map(|(id, stream)| async move {
+            let login = logins.get(id)?;
+            let subject = login.api_subject(&format!("STREAM.RESTORE.{stream}"));
+            let denied = timeout_at(deadline, login.denied_subjects([&subject])).await;
+            (!denied.ok()?.ok()?.is_empty()).then(|| id.clone())
+        }));
+        self.read_only_logins = probes.await.into_iter().flatten().collect();
     }
 
     /// A server drops damaged messages when it starts. In a stream with further replicas, the counts show that.

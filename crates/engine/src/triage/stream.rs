@@ -20,8 +20,7 @@ use super::outage::{Basis, Need};
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::{Situation, UnfitBackup};
 use crate::audit::{
-    Absence, AccountBackups, Backup, Severity, dismissal_of, dismissal_pattern, is_dismissed,
-    span_text,
+    Absence, AccountBackups, Backup, Severity, acceptance_of, is_dismissed, span_text,
 };
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
@@ -58,12 +57,20 @@ impl<'a> Stream<'a> {
             .absences()
             .filter(|one| one.severity == Severity::Critical)
             .filter_map(|one| Some(&one.evidence.as_ref()?.0));
+        // A backup of an outage that has ended is no other history.
+        let is_missed = |orphan: &&Backup| {
+            newest.messages == 0
+                || self
+                    .absences()
+                    .any(|absence| absence.backup() == Some(orphan))
+        };
         Some((
             newest,
             found
                 .contents
                 .get(name)?
                 .orphan()
+                .filter(is_missed)
                 .or_else(|| lost.find(|one| *one != newest)),
         ))
     }
@@ -114,15 +121,12 @@ impl<'a> Stream<'a> {
         self.situation.absences.get(self.key).into_iter().flatten()
     }
 
-    /// Says how to accept a loss without hiding later ones.
-    pub(super) fn dismissal(self, absence: Option<&Absence>) -> String {
-        let of_stream = absence.filter(|one| one.consumer.is_none());
-        let evidence = of_stream.and_then(|one| one.evidence.as_ref());
-        let option = evidence.map_or_else(
-            || String::from("--dismiss"),
-            |(backup, _)| dismissal_of(&self.situation.label(self.key), backup),
-        );
-        format!("pass {option} if that is intended")
+    /// Says how to accept an absence.
+    pub(super) fn acceptance(self, absence: Option<&Absence>) -> String {
+        match absence.filter(|absence| absence.backup().is_some()) {
+            Some(absence) => acceptance_of(&self.name_of(Some(absence))),
+            None => String::from("pass --accept if that is intended"),
+        }
     }
 
     pub(super) fn how_to_read(self, backup: Option<&Backup>) -> &'static str {
@@ -132,19 +136,28 @@ impl<'a> Stream<'a> {
             .zip(backup)
             .is_some_and(|(all, one)| all.newest_points.contains_key(&one.path))
         {
-            true => "with `lifeboat repo export` and `lifeboat cat`",
+            true => "with `lifeboat cat --repo`",
             false => "with `lifeboat cat`",
         }
     }
 
-    /// Returns the pattern of `--dismiss` for an absence, or else for the whole stream.
-    pub(super) fn pattern_for(self, absence: Option<&Absence>) -> String {
+    /// Returns the name of an absent consumer, or else of the stream.
+    fn name_of(self, absence: Option<&Absence>) -> String {
         let label = self.situation.label(self.key);
-        match absence.map(|absence| (&absence.consumer, &absence.evidence)) {
-            Some((Some(consumer), _)) => Pattern::escape(&format!("{label}/{consumer}")),
-            Some((None, Some((backup, _)))) => dismissal_pattern(&label, backup),
-            Some((None, None)) | None => Pattern::escape(&label),
+        match absence.and_then(|absence| absence.consumer.as_ref()) {
+            Some(consumer) => format!("{label}/{consumer}"),
+            None => label,
         }
+    }
+
+    /// Lets the user accept a finding. It can be recorded only beside a backup that shows the `absence`.
+    pub(super) fn acceptable(self, mut finding: Finding, absence: Option<&Absence>) -> Finding {
+        let pattern = Pattern::escape(&self.name_of(absence));
+        match absence.and_then(Absence::backup) {
+            Some(_) => finding.acceptances.push(pattern),
+            None => finding.dismissals.push(pattern),
+        }
+        finding
     }
 
     pub(super) fn is_dismissed(self) -> bool {

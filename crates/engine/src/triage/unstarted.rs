@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::finding::{Finding, list};
-use super::outage::Basis;
+use super::outage::{Basis, Need};
 use super::result::Case::Unknown;
 use super::stream::Stream;
 use crate::survey::SeenStream;
@@ -45,14 +45,7 @@ impl Stream<'_> {
             && running + 1 == seen.peers.len()
             && seen.leaders() == 1
             && differences.iter().all(|(_, other)| *other == node);
-        (is_unstarted && are_others_sound).then(|| {
-            let detail = format!(
-                "{}. Read the log. If the files are damaged, stop {node}, move {}/streams/{} aside to a place outside its store, and start {node}, which then copies the stream from the other replicas. First back up any stream that only the memory of {node} has",
-                describe(errors),
-                self.key.account,
-                self.key.name
-            );
-            Finding::new(Unknown, detail)
-        })
+        (is_unstarted && are_others_sound)
+            .then(|| Finding::new(Unknown, describe(errors)).needing(Need::NewReplica, [node]))
     }
 }

@@ -21,8 +21,8 @@ const CONNECTION_VARIABLES: [&str; 11] = [
     "NATS_KEY",
 ];
 
-/// Returns what has to precede a command with these connection options, such as `env -u NATS_USER `.
-pub(super) fn unset_prefix(options: &[String]) -> String {
+/// Returns the variables that a command with these connection options must not see.
+pub(super) fn conflicting_variables(options: &[String]) -> Vec<String> {
     let context = context_name(options).and_then(|name| read_context(name).ok());
     let context = context.unwrap_or_default();
     let conflicts = CONNECTION_VARIABLES.into_iter().filter(|name| {
@@ -31,10 +31,7 @@ pub(super) fn unset_prefix(options: &[String]) -> String {
             || has_value(&context, name, value.trim());
         !value.is_empty() && !is_needed
     });
-    match Vec::from_iter(conflicts).join(" -u ").as_str() {
-        "" => String::new(),
-        names => format!("env -u {names} "),
-    }
+    conflicts.map(str::to_owned).collect()
 }
 
 /// Whether connection options name a user, whose password then has to be in `NATS_PASSWORD`.

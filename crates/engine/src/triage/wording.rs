@@ -1,11 +1,12 @@
 //! Turns the measures of a plan into steps, with their texts and commands.
 
-use super::commands::{Commands, SOME_KEY};
+use super::commands::{Commands, show_backup};
 use super::draft::{Draft, NextTriage};
 use super::finding::Findings;
 use super::measure::{Measure, Question};
 use super::result::{Action, Answer, AnswerKind, Step};
 use super::steps;
+use super::task::SOME_KEY;
 use crate::copies::StreamKey;
 
 /// A backup from just before a restore has the messages that the restore was meant to replace.
@@ -17,7 +18,7 @@ pub(super) fn word(commands: Commands<'_>, findings: &Findings, measures: &[Meas
     draft.add_all(measures);
     if draft.steps.iter().any(needs_key) {
         let text = format!(
-            "Get the key of the encrypted repository before you change anything. Its file replaces {SOME_KEY} in the commands."
+            "Get the key of the encrypted repository before you change anything. Pass its file to the triage with --identity, or write it in place of {SOME_KEY}."
         );
         draft.steps.insert(0, Step::new(Action::Inspect, text));
     }
@@ -75,11 +76,10 @@ impl Draft<'_> {
             Measure::Restore(keys) => self.restore_backups(keys),
             Measure::RestoreOtherHistory(keys) => self.restore_other_histories(keys),
             Measure::RepublishBackups(keys) => self.republish_backups(keys),
-            Measure::RestorePositions(keys) => self.restore_positions(keys),
+            Measure::RestorePositions(keys) => self.restore_consumers(keys),
             Measure::FindBackups(keys) => self.advise(Action::Inspect, steps::FIND_BACKUPS, keys),
-            Measure::FindStreams => self
-                .steps
-                .push(Step::new(Action::Inspect, steps::FIND_STREAMS)),
+            Measure::MoveReplica(node, key) => self.move_replica(node, key),
+            Measure::FindStreams => self.find_streams(),
             Measure::FollowLines(keys) => self.advise(Action::Inspect, steps::FOLLOW_LINES, keys),
             Measure::Decide {
                 question,
@@ -92,7 +92,9 @@ impl Draft<'_> {
     fn decide(&mut self, question: Question, keys: &[StreamKey], remedy: &[Measure]) {
         let words = QuestionWords::of(question);
         let mut step = self.step_for(Action::Decide, words.question, &Vec::from_iter(keys));
-        step.command = Some(self.evidence_for(keys));
+        if let Some(evidence) = self.evidence_for(keys) {
+            step = step.by(evidence);
+        }
         let mut branch = self.branch();
         branch.add_all(remedy);
         step.answers.push(Answer {
@@ -100,27 +102,53 @@ impl Draft<'_> {
             text: words.yes.to_owned(),
             steps: branch.finish(),
         });
-        let dismissals = Vec::from_iter(
-            keys.iter()
-                .flat_map(|key| self.findings[key].dismissals.clone()),
+        step.answers.extend(self.answer_to_accept(keys));
+        self.steps.push(step);
+    }
+
+    fn answer_to_accept(&self, keys: &[StreamKey]) -> Option<Answer> {
+        let dismissals = keys
+            .iter()
+            .flat_map(|key| self.findings[key].dismissals.clone());
+        let next = NextTriage {
+            dismissals: dismissals.collect(),
+            ..self.next.clone()
+        };
+        let mut steps = Vec::from_iter(self.acceptance(keys));
+        let text = match next.dismissals.len() {
+            0 if steps.is_empty() => return None,
+            0 => "Run the triage again.",
+            _ => "Run the triage with --accept from now on, because no backup can record this.",
+        };
+        steps.push(next.step(self.commands, text));
+        Some(Answer {
+            kind: AnswerKind::Accept,
+            text: String::from("To leave it as it is"),
+            steps,
+        })
+    }
+
+    /// Staging and production can share a directory, so only the user knows whether another cluster was this one.
+    fn find_streams(&mut self) {
+        let backups = self.commands.options.backups.as_ref();
+        let Some(saved) = backups.and_then(|backups| backups.foreign_system.as_ref()) else {
+            return self
+                .steps
+                .push(Step::new(Action::Inspect, steps::FIND_STREAMS));
+        };
+        let question = format!(
+            "Decide whether this cluster replaces {}, of which {} is a backup.",
+            saved.record.origin,
+            saved.location.display()
         );
-        if !dismissals.is_empty() {
-            let next = NextTriage {
-                dismissals,
-                ..self.next.clone()
-            };
-            let text = match keys {
-                [_] => "Dismiss the report.",
-                _ => {
-                    "Dismiss the reports. Keep --dismiss only for the streams that may stay as they are; the next plan has the others."
-                }
-            };
-            step.answers.push(Answer {
-                kind: AnswerKind::Accept,
-                text: String::from("To leave it as it is"),
-                steps: vec![Step::new(Action::TriageAgain, text).by(next.command(self.commands))],
-            });
-        }
+        let mut branch = self.branch();
+        branch.restore_foreign_system(saved);
+        let mut step = Step::new(Action::Decide, question).by(show_backup(&saved.location));
+        step.answers.push(Answer {
+            kind: AnswerKind::Repair,
+            text: String::from("If it does"),
+            steps: branch.finish(),
+        });
         self.steps.push(step);
     }
 }
@@ -154,10 +182,10 @@ impl QuestionWords {
             ),
             Question::OtherHistory => repair(
                 [
-                    "Decide whether you need the earlier or the current messages of",
+                    "Decide whether you need the earlier messages of",
                     AFTER_RESTORE,
                 ],
-                "To get the earlier ones back",
+                "To put them before the current ones",
             ),
             Question::SavedMessages => repair(
                 [
@@ -171,7 +199,14 @@ impl QuestionWords {
                     "Decide whether the consumers of",
                     " should return to their positions in the backup.",
                 ],
-                "To move them there",
+                "To bring them back",
+            ),
+            Question::DamagedReplica => repair(
+                [
+                    "Read the log of the server that can't start",
+                    ". Decide whether its files are damaged, and not merely encrypted with another key.",
+                ],
+                "To replace that replica",
             ),
             Question::NoBackup => repair(
                 [

@@ -8,6 +8,7 @@ mod job;
 mod next_point;
 mod owner;
 mod pace;
+mod recovery;
 mod round;
 mod schedule;
 mod stages;

@@ -48,6 +48,8 @@ pub(super) fn next_point(
         incidents: previous
             .map_or_else(Vec::new, |previous| state.pruned.later_incidents(previous)),
         holds: Vec::new(),
+        recoveries: previous
+            .map_or_else(Vec::new, |previous| state.pruned.later_recoveries(previous)),
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         reserved: BTreeMap::new(),

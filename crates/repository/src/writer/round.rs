@@ -44,16 +44,20 @@ pub(super) fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
         .incidents
         .iter()
         .filter(|incident| incident.point == point.number);
-    let returned = changes
-        .streams
-        .iter()
-        .filter(|(_, change)| change.continuity == Continuity::Returned);
+    let is_recovered = |stream: &String| {
+        let mut recoveries = point.recoveries.iter();
+        recoveries.any(|recovery| recovery.stream == *stream && recovery.point == point.number)
+    };
+    let returned = changes.streams.iter().filter(|(stream, change)| {
+        change.continuity == Continuity::Returned && !is_recovered(stream)
+    });
     let returned = returned.map(|(stream, _)| {
         format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
     });
     let unrecorded = changes.streams.iter().filter(|(stream, change)| {
         (change.loss.messages > 0 || !change.loss.consumers.is_empty())
             && incidents.clone().all(|one| one.stream != **stream)
+            && !is_recovered(stream)
     });
     let unrecorded = unrecorded.map(|(stream, _)| {
         format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")

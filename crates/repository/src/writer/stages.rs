@@ -10,6 +10,7 @@ use super::background::Background;
 use super::job::Job;
 use super::next_point::{differs, keep_failures, next_point, point_with_stream};
 use super::owner::{Ownership, check_owner};
+use super::recovery::RecoverySearch;
 use super::round::{Round, has_read_any, missing_of, notes_of, unsaved_losses, warnings_of};
 use super::state::State;
 use super::upload::upload;
@@ -221,8 +222,15 @@ impl Writer {
         let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
         let mut point = next_point(state, (&changes, &ownership), (began_at, now(true)));
+        let search = RecoverySearch {
+            connection,
+            store: &repository.store,
+            state,
+        };
+        let mut notes = Box::pin(search.close_incidents(&changes, &mut point)).await?;
+        notes.extend(notes_of(&changes));
         let missing = missing_of(&point, &changes);
-        let (mut notes, mut warnings) = (notes_of(&changes), warnings_of(&point, &changes));
+        let mut warnings = warnings_of(&point, &changes);
         if let Some(previous) = &state.newest {
             notes.extend(keep_failures(
                 &mut point,

@@ -91,9 +91,9 @@ async def lost_consumer_returns_to_its_position(path: Path, version: str) -> Non
             await shop.api(f"CONSUMER.DELETE.{stream}.worker")
             await add_worker(shop, stream)
             audit = await servers.expect(0, f"{AUDIT} --backups b")
-            first = find_number("create it again with the start sequence ", audit)
-            await shop.api(f"CONSUMER.DELETE.{stream}.worker")
-            await add_worker(shop, stream, **starting_at(first))
+            first = find_number("--if-exists replace --sequence ", audit)
+            restore = f"restore consumer b/{stream} worker --if-exists replace"
+            await servers.expect(0, f"{restore} --sequence {first} {SHOP}")
             assert await consume(shop, stream, 2) == payloads[3:]
 
 

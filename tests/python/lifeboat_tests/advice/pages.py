@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import shlex
-import sys
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import (
     SHOP,
+    add_worker,
+    consume,
     expect_messages,
     shop_servers,
     start,
@@ -129,20 +129,23 @@ async def system_page_restores_jwts_and_streams(path: Path, version: str) -> Non
 
 
 async def one_message_is_put_back(path: Path, version: str) -> None:
-    [script] = read_commands("emergency/one-message", "Put the message back")
+    page = "emergency/one-message"
+    [republish] = read_commands(page, "Publish messages again")
+    [restore] = read_commands(page, "Restore a consumer")
     async with shop_servers(path, version) as servers:
         shop = await start(servers)
         carts = await shop.client.jetstream().create_key_value(bucket="carts")
         for value in (b"empty", b"1 book", b"2 books"):
             await carts.put("alice", value)
+        await shop.create("ORDERS")
+        await add_worker(shop, "ORDERS")
+        payloads = await shop.publish("ORDERS", 3)
+        await consume(shop, "ORDERS", 1)
         await servers.expect(0, f"backup account nightly {SHOP}")
-        await carts.purge("alice")
-        replacements = {
-            "/backups/": "",
-            "user:password@host": f"shop:secret-shop@{servers.processes['n1'].address}",
-            "python3 examples": shlex.join([sys.executable, str(ROOT / "examples")]),
-        }
-        for shown, actual in replacements.items():
-            script = script.replace(shown, actual)
-        (await servers.run(pasted(script))).expect(0, "3 stored as")
+        await shop.api("STREAM.PURGE.KV_carts")
+        await shop.api("CONSUMER.DELETE.ORDERS.worker")
+        for command in (republish, restore):
+            command = command.replace("/backups/", "").replace("prod", "shop")
+            (await servers.run(command)).expect(0)
         assert (await carts.get("alice")).value == b"2 books"
+        assert await consume(shop, "ORDERS", 2) == payloads[1:]

@@ -6,11 +6,9 @@ import asyncio
 import json
 import shlex
 import shutil
-import sys
 import time
 from pathlib import Path
 
-from lifeboat_tests.paths import ROOT
 from lifeboat_tests.systems.fixtures import busy, fill, follow_triage, log_in, read_all
 from lifeboat_tests.systems.jwts import Json, limits
 from lifeboat_tests.systems.plain import until
@@ -85,8 +83,9 @@ async def silent_node_is_removed_only_when_declared_lost(path: Path) -> None:
         result = await until(probe)
         assert result["streams"][1]["missing"] == ["node-removal", "spare-node"]
         steps = {step["action"]: step for step in result["steps"]}
-        order = "stop-clients fence-node remove-node add-node restore triage-again"
-        assert [step["action"] for step in result["steps"]] == order.split()
+        order = "stop-clients fence-node remove-node add-node restore sync-disks"
+        actions = [step["action"] for step in result["steps"]]
+        assert actions == [*order.split(), "triage-again"]
         assert steps["add-node"]["tags"] == ["n3"]
         removal = json.loads(shlex.split(steps["remove-node"]["command"])[3])
         assert removal["peer"] == "n3" and steps["remove-node"]["destructive"]
@@ -270,20 +269,14 @@ async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
         assert cases_of(triage.json) == {"shop/ORDERS": "needs-salvage"}, triage
 
 
-async def newer_messages_of_a_replaced_stream_are_published_again(path: Path) -> None:
+async def newer_messages_of_a_replaced_stream_are_kept(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         before = await fill(servers, has_copies=False)
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
         await servers.rebuild(wipe="jetstream/shop/streams/ORDERS/msgs")
         shop = await servers.login("shop")
         before["shop", "ORDERS"] += await shop.publish("ORDERS", 5)
-        assert "republish" in await follow_triage(servers, "--backups b")
-        (saved,) = path.glob("*replaced*/**/lifeboat.json")
-        (await servers.run(f"lifeboat cat {saved.parent} >newer")).expect(0)
-        url = servers.urls[0].replace("//", "//shop:secret-shop@")
-        script = ROOT / "examples/republish.py"
-        command = shlex.join(["env", f"NATS_URL={url}", sys.executable, str(script)])
-        (await servers.run(f"{command} <newer")).expect(0)
+        await follow_triage(servers, "--backups b")
         assert await read_all(servers) == before
         (await servers.run(f"{TRIAGE} --backups b --context shop")).expect(0)
 

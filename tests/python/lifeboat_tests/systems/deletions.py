@@ -47,9 +47,6 @@ async def deletion_is_confirmed_once(path: Path) -> None:
         await shop.api("STREAM.DELETE.OLD")
         await shop.api("STREAM.PURGE.LOG")
         await shop.api("CONSUMER.DELETE.ORDERS.worker")
-        await servers.expect(
-            10, f"{ACCOUNT_AUDIT} --confirm OLD", "after the next point"
-        )
         await save(servers, "--repo r")
         await servers.expect(0, "restore test --repo r", "3 streams, 40 messages")
 

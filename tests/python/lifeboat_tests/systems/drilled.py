@@ -74,7 +74,7 @@ DISASTERS = {
     "r1-killed-restarted": Disaster(3, returns="start NODE"),
 }
 LOGINS = "--sys-context lifeboat-lab-system --context lifeboat-lab"
-ADVICE = ("decide", "fence-node", "make-room", "republish", "triage-again")
+ADVICE = ("decide", "fence-node", "make-room", "sync-disks", "triage-again")
 PREPARATIONS = ("publish", "run")
 
 

@@ -6,11 +6,12 @@ The oracle is the list of what was done. The variable SEED selects other streams
 from __future__ import annotations
 
 import asyncio
+import glob
 import itertools
 import json
 import os
 import random
-import re
+import shlex
 import shutil
 import time
 from dataclasses import dataclass
@@ -302,11 +303,10 @@ async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> Non
 
 
 async def dismissed_loss_hides_no_later_one(path: Path) -> None:
-    async def read_advice(command: str, code: int) -> str:
-        output = (await servers.expect(code, command)).stdout
-        advice = re.search("pass (--dismiss .?shop/.*?Z.?) if that is intended", output)
-        assert advice, output
-        return advice[1]
+    async def dismissal(command: str) -> str:
+        await servers.expect(10, command, "run `lifeboat accept ")
+        time = json.loads((path / "b/1/lifeboat-system.json").read_text())["ended_at"]
+        return "--dismiss " + shlex.quote(f"shop/{glob.escape(name)}@{time}")
 
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -321,7 +321,7 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
         await shop.api(f"STREAM.DELETE.{name}")
         await shop.create(name)
         await shop.publish(name, 10)
-        commands = [f"{one} {await read_advice(one, 10)}" for one in commands]
+        commands = [f"{one} {await dismissal(one)}" for one in commands]
         await servers.expect(0, commands[0], "all of its backups are dismissed")
         await back_up(servers, "b/2")
         for command in commands:

@@ -159,7 +159,7 @@ async def recreated_stream_is_a_choice_and_both_answers_end(path: Path) -> None:
         shop = await servers.login("shop")
         await shop.api("STREAM.DELETE.ORDERS")
         await shop.create("ORDERS")
-        await shop.publish("ORDERS", 1)
+        before["shop", "ORDERS"] += await shop.publish("ORDERS", 1)
         await servers.run(backup)
         result = await wait_triage(servers, "--repo r --context shop", 11)
         assert actions_of(result) == ["decide", "triage-again"]
@@ -178,19 +178,18 @@ async def late_backup_does_not_undo_a_restore(path: Path) -> None:
         (await servers.run(backup)).expect(0)
         shop = await servers.login("shop")
         await shop.api("STREAM.PURGE.ORDERS")
-        await shop.publish("ORDERS", 2)
+        before["shop", "ORDERS"] += await shop.publish("ORDERS", 2)
         await servers.run(backup)
-        result = (await servers.run(f"{TRIAGE} --repo r --context shop")).json
+        triage = f"{TRIAGE} --repo r --context shop"
+        plan = (await servers.run(triage)).json
         # Publishers and backups continue while the user reads the plan.
-        await shop.publish("ORDERS", 2)
+        before["shop", "ORDERS"] += await shop.publish("ORDERS", 2)
         await servers.run(backup)
         for _ in range(2):
-            *steps, triage = result["steps"][0]["answers"][0]["steps"]
-            for step in steps:
+            for step in plan["steps"][0]["answers"][0]["steps"]:
                 (await servers.run(step["command"] or "true")).expect(0)
             before["shop", "ORDERS"] += await shop.publish("ORDERS", 4)
-            result = (await servers.run(f"{triage['command']} --json")).json
-        assert result["verdict"] == "healthy", result
+            (await servers.run(triage)).expect(0)
         assert await read_all(servers) == before
 
 

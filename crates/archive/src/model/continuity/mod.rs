@@ -4,6 +4,7 @@
 //!
 //! - [`relate`] says whether the later sighting continues the history of the earlier one.
 //! - [`explain`] says which removed messages are explained, lost or undecided.
+//! - [`is_loss_undone`] recognizes a restore, from a third sighting.
 //! - [`wanted`] lists the reads that could change these verdicts.
 //! - [`LastCopied`] relates a mirror or a source to its upstream.
 //! - [`find_lost_position`] relates a consumer to its saved position.
@@ -16,6 +17,7 @@ mod jobs;
 mod limits;
 mod positions;
 mod probes;
+mod recovery;
 mod remains;
 mod removals;
 mod rules;
@@ -29,6 +31,7 @@ pub use history::{find_other_history, has_expired, is_recreated, relate};
 pub use limits::{EXPIRY_SKEW_NS, Fullness, is_expiry_skew};
 pub use positions::{CurrentPosition, LostPosition, SavedPosition, find_lost_position};
 pub use probes::{Probe, wanted};
+pub use recovery::{count_gap_after, is_loss_undone};
 pub(crate) use remains::{Remains, relate_remains, relate_unordered};
 pub use removals::{count_new_gaps, explain};
 pub use rules::{Rules, StreamKind};

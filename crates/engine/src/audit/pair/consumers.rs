@@ -2,6 +2,7 @@
 
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
+use crate::audit::dismissal::acceptance_of;
 use crate::audit::facts::StreamFacts;
 use crate::audit::finding::Severity;
 use crate::audit::reader::Reader;
@@ -35,7 +36,7 @@ impl Pair<'_> {
                 "do not delete it, because a queue can drop its jobs with it; compare the jobs with those of the backup",
             ),
             false => format!(
-                "create it again with the start sequence {}",
+                "`lifeboat restore consumer` with --if-exists replace --sequence {} moves it back",
                 floor.saturating_add(1)
             ),
         };
@@ -46,23 +47,37 @@ impl Pair<'_> {
         Some(Absence {
             consumer: Some(consumer.name.clone()),
             ack_floor: Some(floor),
-            detail: format!("{what}, or pass --dismiss if that is intended"),
+            detail: format!("{what}, or {}", self.acceptance_of_consumer(&consumer.name)),
             ..self.absence(AbsenceKind::PositionGone, &what, Severity::Warning)
         })
+    }
+
+    fn consumer_gone(self, consumer: String) -> Absence {
+        let what = "the stream lacks this consumer";
+        let detail = format!(
+            "{what}; `lifeboat restore consumer` gets it from the backup of {} at {}, or {}",
+            self.backup.taken_at_text(),
+            self.backup.path.display(),
+            self.acceptance_of_consumer(&consumer)
+        );
+        Absence {
+            consumer: Some(consumer),
+            detail,
+            ..self.absence(AbsenceKind::ConsumerGone, what, Severity::Warning)
+        }
+    }
+
+    fn acceptance_of_consumer(self, consumer: &str) -> String {
+        acceptance_of(&format!("{}/{consumer}", self.reader.label(self.name)))
     }
 
     async fn find_lost_consumers(self, pairs: &[Self], stream: &StreamFacts) -> Vec<Absence> {
         let find_among = |names: &[String]| {
             let absences = pairs.iter().flat_map(|pair| {
                 let lacking = pair.baseline.lacking_consumers(self.name, names.iter());
-                lacking.into_iter().map(|consumer| Absence {
-                    consumer: Some(consumer),
-                    ..pair.absence(
-                        AbsenceKind::ConsumerGone,
-                        "the stream lacks this consumer",
-                        Severity::Warning,
-                    )
-                })
+                lacking
+                    .into_iter()
+                    .map(|consumer| pair.consumer_gone(consumer))
             });
             absences.collect::<Vec<_>>()
         };

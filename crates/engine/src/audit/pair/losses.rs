@@ -2,7 +2,7 @@
 
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
-use crate::audit::dismissal::dismissal_of;
+use crate::audit::dismissal::acceptance_of;
 use crate::audit::finding::Severity;
 use crate::continuity::Verdict;
 use lifeboat_archive::model::continuity::{
@@ -118,10 +118,10 @@ impl Pair<'_> {
     fn gone_unless_reset(self, loss: &str, severity: Severity) -> Absence {
         let what = format!("{loss}, unless its consumer has finished them and was then reset");
         let detail = format!(
-            "{what}; compare the work that was done with its backup of {} at {}, and pass {} if no job is lost",
+            "{what}; compare the work that was done with its backup of {} at {}, and {}",
             self.backup.taken_at_text(),
             self.backup.path.display(),
-            dismissal_of(&self.reader.label(self.name), self.backup)
+            acceptance_of(&self.reader.label(self.name))
         );
         Absence {
             detail,

@@ -98,10 +98,11 @@ impl<'a> Pair<'a> {
         result.absences.extend(self.find_orphan(&inquiry.stream));
         result
             .absences
-            .extend(self.describe_loss(&newest.verdict, &inquiry.stream));
+            .extend(newest.pair.describe_loss(&newest.verdict, &inquiry.stream));
         if result.absences.is_empty() {
             result.absences.extend(
-                find_earlier_loss(&outcomes[1..], &inquiry.stream).or_else(|| find_gaps(&outcomes)),
+                find_earlier_loss(&outcomes[1..], &inquiry.stream)
+                    .or_else(|| self.find_gaps(&outcomes, &inquiry.stream)),
             );
         }
         for absence in &mut result.absences {
@@ -141,7 +142,8 @@ impl<'a> Pair<'a> {
         most.filter(|_| !stream.rules.is_queue() && !lacks_keys && !has_parted)
     }
 
-    /// Goes back from the newest backup, until the stream has another history.
+    /// Goes back from the newest backup, until the stream has another history. It skips the backups of an outage, of which the
+    /// oldest backup is never one.
     async fn ask_about_each_backup(self, inquiry: &mut Inquiry<'_>) -> Vec<Outcome<'a>> {
         let earlier = self.content.earlier.iter();
         let earlier: Vec<_> = earlier
@@ -155,10 +157,14 @@ impl<'a> Pair<'a> {
         let mut edited_limits = None;
         for pair in [self].into_iter().chain(earlier) {
             let mut saved = pair.sighting();
-            if outcomes.last().is_some_and(|later| {
-                later.has_other_history() || find_other_history(&saved, &inquiry.stream).is_some()
-            }) {
+            if outcomes.last().is_some_and(Outcome::has_other_history) {
                 break;
+            }
+            if !outcomes.is_empty() && find_other_history(&saved, &inquiry.stream).is_some() {
+                match self.is_of_outage(pair.backup, &saved, &inquiry.stream) {
+                    true => continue,
+                    false => break,
+                }
             }
             // Other limits at a later backup can have removed the messages of this one too.
             if saved.has_other_limits_than(&inquiry.stream) {
@@ -174,6 +180,11 @@ impl<'a> Pair<'a> {
             let mut verdict = inquiry
                 .compare(&saved, pair.baseline.last_values(), skipped)
                 .await;
+            if matches!(verdict.relation, Relation::Parted(_))
+                && self.is_of_outage(pair.backup, &saved, &inquiry.stream)
+            {
+                continue;
+            }
             // Without the recount, the work of the last moments can look like a loss.
             if inquiry.failures.contains_key(&Probe::Recount) {
                 verdict.ledger = Ledger::default();
@@ -200,6 +211,9 @@ impl<'a> Pair<'a> {
     /// Reports a backup whose history had ended before the newest backup, unless the stream was restored from it since.
     fn find_orphan(self, stream: &Sighting) -> Option<Absence> {
         let (backup, saved) = self.content.orphan.as_ref()?;
+        if self.is_of_outage(backup, saved, stream) {
+            return None;
+        }
         let what = format!(
             "the stream lost {} before its newest backup: it was wiped, created again or restored",
             count(backup.messages, "message")
@@ -210,6 +224,19 @@ impl<'a> Pair<'a> {
             && !has_expired(saved, stream);
         (is_certain || is_possible)
             .then(|| Self { backup, ..self }.messages_gone(&what, severity_of(is_certain)))
+    }
+
+    fn find_gaps(self, outcomes: &[Outcome<'a>], stream: &Sighting) -> Option<Absence> {
+        let has_gaps = outcomes.iter().any(|outcome| outcome.new_gaps > 0);
+        if !has_gaps || self.content.allows_deletions || self.leaves_gaps_to_login() {
+            return None;
+        }
+        let compared = Vec::from_iter(outcomes.iter().map(|outcome| outcome.pair));
+        let left_out = self.count_gaps_of_restores(&compared, stream);
+        let outcome = outcomes
+            .iter()
+            .find(|outcome| outcome.new_gaps > left_out)?;
+        Some(outcome.pair.describe_gaps(outcome.new_gaps - left_out))
     }
 
     /// Before nats-server 2.15, a restore leaves no trace in a queue whose jobs are done.
@@ -248,17 +275,4 @@ fn find_earlier_loss(outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<Abse
             newer
         }
     })
-}
-
-fn find_gaps(outcomes: &[Outcome<'_>]) -> Option<Absence> {
-    // Any of the backups can have been restored, which leaves out the sequences that only its index has.
-    let late = outcomes
-        .iter()
-        .filter_map(|outcome| outcome.pair.baseline.holdings().late_sequences);
-    let left_out = late.fold(0, u64::saturating_add);
-    let outcome = outcomes
-        .iter()
-        .find(|outcome| outcome.new_gaps > left_out)?;
-    (!outcome.pair.content.allows_deletions)
-        .then(|| outcome.pair.describe_gaps(outcome.new_gaps - left_out))
 }

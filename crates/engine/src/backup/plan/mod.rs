@@ -11,7 +11,8 @@ mod message_size;
 mod message_ttls;
 pub(super) mod missing_permissions;
 mod mqtt_state;
-pub(super) mod permissions;
+pub(super) mod newer_messages;
+mod permissions;
 pub(super) mod placement;
 
 pub(super) mod plan_account;

@@ -18,7 +18,7 @@ use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
+use crate::backup::options::{AccountRestoreOptions, NewerMessages, RestoreOptions};
 use crate::copies::UpstreamName;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::{NameFilter, group_upstreams_first};
@@ -213,17 +213,20 @@ pub async fn plan_account(
     directory: &Path,
     options: &AccountRestoreOptions,
 ) -> Result<AccountPlan> {
-    plan_account_boxed(connection, directory, options).await
+    plan_account_with(connection, directory, options, NewerMessages::Leave).await
 }
 
-fn plan_account_boxed<'a>(
+/// Like [`plan_account`], with a choice for the newer messages of replaced streams.
+pub fn plan_account_with<'a>(
     connection: &'a Connection,
     directory: &'a Path,
     options: &'a AccountRestoreOptions,
+    newer_messages: NewerMessages,
 ) -> BoxFuture<'a, Result<AccountPlan>> {
     Box::pin(async move {
         let (mut account, backups) = begin_plan(directory, &options.names)?;
-        let target = TargetAccount::fetch(connection).await?;
+        let mut target = TargetAccount::fetch(connection).await?;
+        target.newer_messages = newer_messages;
         let (published, streams) = tokio::join!(
             detect_publisher_of_account(&target, &backups, &options.stream),
             read_streams(&target, &backups, &options.stream, &mut account)

@@ -207,7 +207,7 @@ impl RestorePlan {
         plan
     }
 
-    pub(super) fn rewrite_because(&mut self, reason: &'static str) {
+    pub(crate) fn rewrite_because(&mut self, reason: &'static str) {
         if self.rewrite_reason.is_none() && self.replicas() == 1 {
             let known = self.sources.notes().len();
             self.sources.keep_start_time(&mut self.config);

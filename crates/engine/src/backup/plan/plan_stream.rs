@@ -16,7 +16,7 @@ use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
 use crate::backup::error::{Result, check_name};
-use crate::backup::options::RestoreOptions;
+use crate::backup::options::{NewerMessages, RestoreOptions};
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::jetstream::Connection;
 use lifeboat_archive::ArchiveFormat;
@@ -34,13 +34,15 @@ pub async fn plan_restore(
     directory: &Path,
     options: &RestoreOptions,
 ) -> Result<(StreamBackup, RestorePlan)> {
-    plan_restore_boxed(connection, directory, options).await
+    plan_restore_with(connection, directory, options, NewerMessages::Leave).await
 }
 
-fn plan_restore_boxed<'a>(
+/// Like [`plan_restore`], with a choice for the newer messages of a replaced stream.
+pub fn plan_restore_with<'a>(
     connection: &'a Connection,
     directory: &'a Path,
     options: &'a RestoreOptions,
+    newer_messages: NewerMessages,
 ) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
     Box::pin(async move {
         // Both take some time: listening for publishers, and reading a large archive.
@@ -49,7 +51,8 @@ fn plan_restore_boxed<'a>(
             detect_publisher_of_backup(connection, directory)
         );
         let backup = backup?;
-        let target = TargetAccount::fetch(connection).await?;
+        let mut target = TargetAccount::fetch(connection).await?;
+        target.newer_messages = newer_messages;
         let mut plan = plan_restore_into(&target, &backup, options).await?;
         let alone = vec![(&backup, &mut plan)];
         let surroundings = check_surroundings(&target, alone, &BackupSpan::default()).await?;
@@ -151,9 +154,10 @@ pub(super) async fn finish_stream_plan(
         plan.replace_reserved_deliver_subjects(target).await;
         plan.detach_sources();
         plan.note_forgotten_ids(target, backup).await?;
+        plan.plan_newer_messages(target, backup).await;
     }
     if plan.action == Action::Replace {
-        plan.check_replacement(target, backup).await;
+        plan.check_replacement(target).await;
         plan.find_later_messages(&target.connection, backup).await;
     }
     debug!(

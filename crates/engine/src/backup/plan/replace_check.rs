@@ -12,11 +12,11 @@ use serde_json::{Map, Value, json};
 
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::room::{find_obstacles_of_way_back, tier_of};
-use super::stream_backup::StreamBackup;
+
 use super::target_account::TargetAccount;
 use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
-use crate::continuity::first_time_ns;
+
 use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
 use lifeboat_archive::offline::raise_size_limit;
 use lifeboat_archive::{Consumer, ConsumerState};
@@ -37,11 +37,7 @@ const ABSENT_CONSUMER: &str = "lifeboat-limit-check";
 
 impl RestorePlan {
     /// Adds the obstacles of a replacement, and notes about its cost.
-    pub(super) async fn check_replacement(
-        &mut self,
-        target: &TargetAccount,
-        backup: &StreamBackup,
-    ) {
+    pub(super) async fn check_replacement(&mut self, target: &TargetAccount) {
         let Some(existing) = target.stream(&self.stream) else {
             return;
         };
@@ -53,7 +49,7 @@ impl RestorePlan {
             return;
         }
         let way_back = Self::way_back(existing, target).await;
-        self.note_newer_messages(existing, backup);
+
         self.note_deleted_consumers(&way_back.consumers);
         self.denied_subjects.extend(way_back.denied_subjects);
         if !way_back.obstacles.is_empty() {
@@ -61,30 +57,6 @@ impl RestorePlan {
                 "the existing stream could not be put back if the restore fails ({}); to restore anyway, back it up \
                  and delete it first",
                 way_back.obstacles.join("; ")
-            ));
-        }
-    }
-
-    /// Names what the existing stream has gained since the backup. The stream can be healthy, and replaced by mistake.
-    fn note_newer_messages(&mut self, existing: &StreamInfo, backup: &StreamBackup) {
-        let state = &existing.state;
-        if state.messages == 0 {
-            return;
-        }
-        // After a wipe, the sequences begin again, so only the times show which messages are new.
-        let backup_end_ns = backup.last_time_ns().or(backup.taken_at_ns());
-        if backup_end_ns.is_some() && first_time_ns(existing) > backup_end_ns {
-            self.notes.push(format!(
-                "the existing stream is ahead of the backup with all its messages; the replacement leaves its sequences \
-                 {} to {} only in the directory where that stream is saved",
-                state.first_seq, state.last_seq
-            ));
-        } else if state.last_seq > self.last_sequence {
-            let first = state.first_seq.max(self.last_sequence + 1);
-            self.notes.push(format!(
-                "the existing stream is ahead of the backup; the replacement leaves its sequences {first} to {} only in \
-                 the directory where that stream is saved, and earlier ones too if the stream was rolled back since the backup",
-                state.last_seq
             ));
         }
     }

@@ -1,6 +1,7 @@
 //! The plan of a restore: what happens to the name of the stream, what is sent, and what prevents the restore.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -23,6 +24,8 @@ pub struct RestorePlan {
     pub existing: Option<ExistingStream>,
     /// Whether a killed restore left a placeholder that has the subjects.
     pub(crate) has_placeholder: bool,
+    /// What is kept of the existing stream.
+    pub(crate) newer: NewerPlan,
     /// Whether the limit of consumers is lifted during the restore.
     pub(crate) lifts_consumer_limit: bool,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
@@ -104,6 +107,18 @@ pub enum Action {
     VerifyExisting,
 }
 
+/// What a restore keeps of the stream that it replaces.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct NewerPlan {
+    pub(crate) keeps_messages: bool,
+    /// Where killed replacements have saved the stream, the oldest first.
+    pub(crate) saved_streams: Vec<PathBuf>,
+    /// The last sequence of the existing stream, if the restored one continues after it.
+    pub(crate) kept_end: u64,
+    /// The note of the plan that the result of the merge replaces.
+    pub(crate) forecast: Option<String>,
+}
+
 impl RestorePlan {
     /// Creates a plan for an empty stream.
     pub(crate) fn new(stream: String, config: Map<String, Value>) -> Self {
@@ -113,6 +128,7 @@ impl RestorePlan {
             action: Action::Create,
             existing: None,
             has_placeholder: false,
+            newer: NewerPlan::default(),
             lifts_consumer_limit: false,
             delays_first_sequence: false,
             delays_max_age: false,

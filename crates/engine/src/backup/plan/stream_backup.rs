@@ -13,7 +13,7 @@ use lifeboat_archive::offline::{BackupFiles, assess};
 use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
 
 /// A verified backup.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct StreamBackup {
     /// Whether a manifest proves that the backup is complete.
     pub sealed: bool,
@@ -121,7 +121,7 @@ impl StreamBackup {
     }
 
     /// Returns when its stream had stored the last message.
-    pub(super) fn last_time_ns(&self) -> Option<i64> {
+    pub(crate) fn last_time_ns(&self) -> Option<i64> {
         parse_time_ns(&self.files.state()?.last_ts)
     }
 

@@ -154,7 +154,7 @@ impl Survivor<'_> {
     fn end(&self) -> u64 {
         match self.plan.settings().is_mirror() {
             true => self.plan.last_sequence.max(self.plan.upstream_end),
-            false => self.backup.last_sequence(),
+            false => self.backup.last_sequence().max(self.plan.newer.kept_end),
         }
     }
 
@@ -195,7 +195,7 @@ impl Survivor<'_> {
 
     /// Compares the last copied message with the backup.
     async fn compare(&self, last: &LastCopied) -> Comparison {
-        // A restored mirror gets the later messages from its own upstream.
+        // A restored mirror gets the later messages from its own upstream, and another stream keeps their sequences.
         let is_later = Lead::of(last.sequence, self.backup.last_sequence()).is_some();
         match is_later || is_copy_of(last, self.backup).await {
             true => Comparison::NoDifference,

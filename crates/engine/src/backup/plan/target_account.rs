@@ -10,6 +10,7 @@ use tokio::sync::{Mutex, OnceCell};
 
 use super::placement::{Placement, check_placement};
 use crate::backup::error::{BackupError, Result};
+use crate::backup::options::NewerMessages;
 use crate::backup::subject_guard::placeholder_of;
 use crate::copies::UpstreamName;
 use crate::jetstream::{
@@ -29,6 +30,8 @@ pub struct TargetAccount {
     pub(crate) streams: StreamListing,
     pub(crate) totals: AccountTotals,
     pub(super) origin: Origin,
+    /// What replacements keep of its streams.
+    pub(super) newer_messages: NewerMessages,
     loading: AccountLoading,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
@@ -73,6 +76,7 @@ impl TargetAccount {
             connection: connection.clone(),
             streams,
             totals,
+            newer_messages: NewerMessages::default(),
             loading,
             placements: Mutex::default(),
             confirmed_room: Mutex::default(),

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+use super::keep_newer::MergedRestore;
 use super::proof::ChunkProbe;
 use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 
+use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
@@ -22,6 +24,15 @@ use lifeboat_archive::offline::{
 
 /// Number of attempts to restore the backup if another client keeps creating the stream.
 const MAX_ATTEMPTS: u32 = 5;
+
+/// What a restore has done.
+pub(super) struct Execution {
+    pub(super) comparison: Comparison,
+    /// Where the replaced stream is saved.
+    pub(super) replaced_backup: Option<PathBuf>,
+    /// The plan with the newer messages that were kept.
+    pub(super) changed_plan: Option<RestorePlan>,
+}
 
 /// The stream that has the name after a failed replacement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,12 +49,11 @@ enum Occupant {
 
 impl RestoreJob<'_> {
     /// Replaces a stream. Afterwards either the backup or the old stream is in service. If neither worked, the
-    /// error contains the command that restores the old stream. Returns the directory where the old stream is
-    /// saved.
-    pub(crate) async fn replace(&self) -> Result<(Comparison, PathBuf)> {
+    /// error contains the command that restores the old stream.
+    pub(super) async fn replace(&self) -> Result<Execution> {
         let stream = &self.plan.stream;
         // This may take long, so it happens while clients can still publish.
-        let mut source = self.run(UploadSource::prepare(self)).await?;
+        let source = self.run(UploadSource::prepare(self)).await?;
         self.take_turn().await?;
         let chunk_probe = self.prove_way_back().await?;
         if self.plan.has_placeholder {
@@ -52,9 +62,23 @@ impl RestoreJob<'_> {
                 .release()
                 .await?;
         }
-        let guard = SubjectGuard::begin(self.connection, stream).await?;
-        let directory = match self.run(self.save_old(&guard, chunk_probe)).await {
-            Ok(directory) => directory,
+        let directory = match &self.options.keep_old {
+            Some(directory) => directory.clone(),
+            None => path_next_to(&self.backup.files.path, stream),
+        };
+        let mut directories = self.plan.newer.saved_streams.clone();
+        directories.push(directory.clone());
+        let guard = SubjectGuard::begin(self.connection, stream, &directories).await?;
+        let preparing = async {
+            let merged = self.save_old(&guard, &directory, chunk_probe).await?;
+            let source = match &merged {
+                Some(merged) => UploadSource::prepare(&self.with_merged(Some(merged))).await?,
+                None => source,
+            };
+            Ok((merged, source))
+        };
+        let (merged, source) = match self.run(preparing).await {
+            Ok(prepared) => prepared,
             Err(error) => {
                 guard.undo().await?;
                 return Err(error);
@@ -64,51 +88,65 @@ impl RestoreJob<'_> {
         self.progress.note(&format!(
             "replacing {stream}; if this process is killed, restore the existing stream with {command}"
         ));
+        let job = self.with_merged(merged.as_ref());
+        match job.delete_and_upload(source, &guard).await {
+            Ok(comparison) => Ok(Execution {
+                comparison,
+                replaced_backup: Some(directory),
+                changed_plan: merged.as_ref().map(|merged| merged.plan.clone()),
+            }),
+            Err(failure) => Err(self.restore_old(directory, failure, &guard).await),
+        }
+    }
+
+    async fn delete_and_upload(
+        &self,
+        mut source: UploadSource,
+        guard: &SubjectGuard<'_>,
+    ) -> Result<Comparison> {
         // A stream that another client creates in the meantime is only deleted if clients cannot publish to it.
         let retries = !guard.lets_clients_publish();
         let mut attempts = 0;
-        let failure = loop {
+        loop {
             attempts += 1;
-            let deleted = delete_stream(self.connection, stream, DELETE_TIMEOUT).await;
-            let restored = match deleted {
-                Ok(()) => self.upload(source, Some(&guard)).await,
-                Err(error) => Err(error),
-            };
-            match restored {
-                Ok(comparison) => return Ok((comparison, directory)),
+            delete_stream(self.connection, &self.plan.stream, DELETE_TIMEOUT).await?;
+            match self.upload(source, Some(guard)).await {
                 Err(BackupError::StreamExists { .. }) if retries && attempts < MAX_ATTEMPTS => {
-                    match UploadSource::prepare(self).await {
-                        Ok(prepared) => source = prepared,
-                        Err(error) => break error,
-                    }
+                    source = UploadSource::prepare(self).await?;
                 }
-                Err(error) => break error,
+                result => return result,
             }
-        };
-        Err(self.restore_old(directory, failure, &guard).await)
+        }
     }
 
-    /// Backs up the old stream. Returns the directory.
-    async fn save_old(&self, guard: &SubjectGuard<'_>, chunk_probe: ChunkProbe) -> Result<PathBuf> {
+    /// Backs up the old stream, and takes its newer messages if the plan keeps them.
+    async fn save_old(
+        &self,
+        guard: &SubjectGuard<'_>,
+        directory: &Path,
+        chunk_probe: ChunkProbe,
+    ) -> Result<Option<MergedRestore>> {
         let stream = &self.plan.stream;
-        let directory = match &self.options.keep_old {
-            Some(directory) => directory.clone(),
-            None => path_next_to(&self.backup.files.path, stream),
-        };
-        Staging::check_target(&directory)?;
+        Staging::check_target(directory)?;
         self.progress.note(&format!(
             "saving the existing stream {stream} to {}",
             directory.display()
         ));
-        let missing = back_up_replaced(self.connection, stream, &directory).await?;
-        set_saved_config(&directory, &guard.config)?;
+        let missing = back_up_replaced(self.connection, stream, directory).await?;
+        set_saved_config(directory, &guard.config)?;
         // The mark is set before the stream is deleted. Audits ignore such backups, whatever happens next.
-        mark_replaced(&directory, true)?;
-        if let Err(error) = self.check_deletion(&missing, chunk_probe).await {
-            fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
-            return Err(error);
+        mark_replaced(directory, true)?;
+
+        let checked = async {
+            let merged = self.merge_newer(Some(directory)).await?;
+            self.check_deletion(&missing, chunk_probe).await?;
+            Ok(merged)
         }
-        Ok(directory)
+        .await;
+        if checked.is_err() {
+            fs::remove_dir_all(directory).map_err(BackupError::io("removing", directory))?;
+        }
+        checked
     }
 
     /// Checks that the old stream may be deleted, given what its backup lacks.

@@ -2,15 +2,16 @@
 //! backup.
 
 use std::future::Future;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
+use super::replace::Execution;
 use super::upload_source::UploadSource;
 use crate::backup::Progress;
-use crate::backup::compare::compare_replicas::Comparison;
+
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
@@ -142,8 +143,17 @@ pub(super) fn restore_into<'a>(
         let result = execute(&job).await;
         turn.end().await;
         lock.release().await;
-        let (comparison, replaced_backup) = result?;
+        let Execution {
+            comparison,
+            replaced_backup,
+            changed_plan,
+        } = result?;
         summary.replaced_backup = replaced_backup;
+        if let Some(plan) = changed_plan {
+            summary.messages = plan.messages;
+            summary.last_sequence = plan.last_sequence;
+            summary.notes = plan.notes;
+        }
         summary.notes.extend(comparison.missing_messages.notes());
         summary.notes.extend(job.unchecked.get().cloned());
         summary.replicas = comparison.replicas;
@@ -156,8 +166,8 @@ pub(super) fn restore_into<'a>(
     })
 }
 
-/// Executes a plan while the name is locked. Also returns where a replaced stream is saved.
-async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> {
+/// Executes a plan while the name is locked.
+async fn execute(job: &RestoreJob<'_>) -> Result<Execution> {
     let (connection, plan) = (job.connection, job.plan);
     // A restore that was killed while it replaced the stream left this placeholder.
     let adopt = || SubjectGuard::adopt(connection, &plan.stream);
@@ -166,14 +176,14 @@ async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> 
     if guard.is_some() {
         job.take_turn().await?;
     }
+    let mut merged = None;
     let restored = match plan.action {
         Action::VerifyExisting => job.run(job.verify(guard)).await,
-        Action::Replace => {
-            let (comparison, directory) = job.replace().await?;
-            return Ok((comparison, Some(directory)));
-        }
+        Action::Replace => return job.replace().await,
         Action::NameInUse => Err(BackupError::StreamExists(plan.stream.clone())),
         Action::Create | Action::DeleteLeftover | Action::Skip => {
+            merged = job.run(job.merge_newer(None)).await?;
+            let job = &job.with_merged(merged.as_ref());
             let source = job.run(UploadSource::prepare(job)).await?;
             if plan.action == Action::DeleteLeftover {
                 job.take_turn().await?;
@@ -187,7 +197,11 @@ async fn execute(job: &RestoreJob<'_>) -> Result<(Comparison, Option<PathBuf>)> 
     {
         job.progress.note(&error.to_string());
     }
-    Ok((restored?, None))
+    Ok(Execution {
+        comparison: restored?,
+        replaced_backup: None,
+        changed_plan: merged.map(|merged| merged.plan),
+    })
 }
 
 /// Deletes the empty stream that a killed restore left.

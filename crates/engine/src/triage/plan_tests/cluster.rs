@@ -176,6 +176,7 @@ impl Cluster {
                 has_single_consumer: self.has_single_consumers
                     && stream.holders.contains(&stream.peers[0]),
                 lacks_servers: self.lacks_servers(stream),
+                is_linked: false,
             };
             (StreamKey::new("shop", &name.to_string()), state)
         });
@@ -255,6 +256,7 @@ impl Cluster {
                 | Measure::RepairAccounts
                 | Measure::FindBackups(_)
                 | Measure::RepublishBackups(_)
+                | Measure::MoveReplica(..)
                 | Measure::FindStreams
                 | Measure::FollowLines(_) => {
                     panic!("{measure:?} is needless for {self:?}")

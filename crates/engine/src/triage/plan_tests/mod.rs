@@ -83,6 +83,7 @@ fn a_suspicion_leads_only_to_a_decision() {
         Need::Republication,
         Need::Positions,
         Need::Attention,
+        Need::NewReplica,
         Need::Time,
     ];
     for need in suspicions {
@@ -97,6 +98,25 @@ fn a_suspicion_leads_only_to_a_decision() {
             "{need:?}: {measures:?}"
         );
     }
+}
+
+#[test]
+fn few_suspicions_get_a_decision_each_unless_their_streams_are_linked() {
+    let mut outage = Cluster::new(&[&[Fate::Working; 3]], true).outage();
+    let keys = Vec::from_iter(outage.streams.keys().take(3).cloned());
+    for (index, stream) in outage.streams.values_mut().take(3).enumerate() {
+        stream.need = Need::Restore(Basis::Suspicion);
+        stream.is_linked = index > 0;
+    }
+
+    let restores = plan(&outage).into_iter().filter_map(|measure| {
+        let Measure::Decide { mut remedy, .. } = measure else {
+            return None;
+        };
+        remedy.pop()
+    });
+    let expected = [&keys[..1], &keys[1..]].map(|keys| Measure::Restore(keys.to_vec()));
+    assert_eq!(Vec::from_iter(restores), expected);
 }
 
 #[test]

@@ -1,0 +1,54 @@
+//! Finds out whether a stream has been recovered since a loss.
+
+use super::baseline::Baseline;
+use crate::continuity::ask_about_history;
+use crate::jetstream::Connection;
+use lifeboat_archive::model::continuity::Relation;
+
+/// What a stream is known to have again of an earlier backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Regained {
+    /// It has that history, and lacks no message of it that ordinary work would have kept.
+    pub messages: bool,
+    /// It has each consumer, and none has started again.
+    pub consumers: bool,
+}
+
+impl Baseline {
+    /// Whether it has one of these consumers.
+    #[doc(hidden)]
+    pub fn has_any_consumer(&self, names: &[String]) -> bool {
+        !self.holdings.split_consumers(names.iter()).0.is_empty()
+    }
+
+    /// Compares the running stream with this backup. Without a response, nothing counts as regained.
+    #[doc(hidden)]
+    pub async fn find_regained(&self, connection: &Connection, stream: &str) -> Regained {
+        let regained = Box::pin(self.ask_server(connection, stream)).await;
+        regained.unwrap_or_default()
+    }
+
+    async fn ask_server(&self, connection: &Connection, stream: &str) -> Option<Regained> {
+        let info = connection.leader_info(stream).await.ok()?;
+        let consumers = connection.list_consumers(stream).await.ok()?;
+        let saved = self.sighting();
+        let verdict =
+            ask_about_history(connection, &info, &consumers, &saved, self.last_values()).await?;
+
+        let has_messages = verdict.shares_message || self.live.is_empty();
+        let names = consumers.infos.iter().map(|consumer| &consumer.name);
+        let has_started_again = |consumer| {
+            self.holdings
+                .lost_ack_floor(consumer, &info.state)
+                .is_some()
+        };
+        Some(Regained {
+            messages: has_messages
+                && verdict.relation == Relation::Continues
+                && verdict.ledger.lost == 0,
+            consumers: self.lacking_consumers(stream, names).is_empty()
+                && !consumers.infos.iter().any(has_started_again),
+        })
+    }
+}

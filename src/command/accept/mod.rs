@@ -1,0 +1,87 @@
+//! `accept`: records that what streams lack of their backups was intended. It finds those losses with the code of the audit.
+
+mod record;
+
+use serde_json::json;
+
+use super::output::{print_result, start_output};
+use super::saved::{Incidents, Sources};
+use super::target::{SystemTarget, Target};
+use super::{Failure, Outcome};
+use crate::cli::Accept;
+use crate::exit::Exit;
+use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_engine::audit::{audit_system_with, observe};
+use lifeboat_engine::jetstream::Connection;
+
+pub(super) use record::{AuditedAccount, Recorder};
+
+pub(super) async fn run(arguments: Accept) -> Outcome {
+    start_output(&arguments.output);
+    let sources = Sources::new(
+        &arguments.backups,
+        &arguments.repo,
+        arguments.output.no_progress,
+    );
+    let sources = sources.ok_or_else(|| Failure::new(Exit::Usage, "pass --backups or --repo"))?;
+    let mut recorder = Recorder::new(&arguments.names, &arguments.backups);
+    match Box::pin(arguments.logins.open(arguments.logins.has_system_login())).await? {
+        Target::Account { connection, .. } => {
+            Box::pin(in_account(&connection, sources, &mut recorder)).await?
+        }
+        Target::System(target) => Box::pin(in_system(&target, sources, &mut recorder)).await?,
+    }
+
+    let json = || {
+        let accepted = recorder.accepted.iter();
+        let accepted = accepted.map(|(name, what)| json!({ "name": name, "detail": what }));
+        json!({ "accepted": Vec::from_iter(accepted), "refused": recorder.refused })
+    };
+    let text = || {
+        recorder
+            .lines()
+            .reduce(|text, line| text + "\n" + &line)
+            .unwrap_or_else(|| String::from("nothing was recorded"))
+    };
+    print_result(arguments.output.json, json, text)?;
+    recorder.warn();
+    Ok(if recorder.refused.is_empty() {
+        Exit::Done
+    } else {
+        Exit::Refused
+    })
+}
+
+async fn in_account(
+    connection: &Connection,
+    sources: Sources,
+    recorder: &mut Recorder<'_>,
+) -> Result<(), Failure> {
+    let (origin, all) = (connection.account_origin().await?, NameFilter::default());
+    let saved = sources.read_account(origin.clone(), &all).await?;
+    let mut facts = observe(connection, None, &all).await?;
+    let mut absences = saved.compare(connection, &mut facts).await;
+    let account = AuditedAccount {
+        name: origin.account.as_deref(),
+        origin: origin.clone(),
+        saved: &saved,
+    };
+    recorder.record(&account, &mut absences).await
+}
+
+async fn in_system(
+    target: &SystemTarget,
+    sources: Sources,
+    recorder: &mut Recorder<'_>,
+) -> Result<(), Failure> {
+    let system = &target.system;
+    let backups = sources
+        .read_system(system.origin(), Incidents::AreFindings, None)
+        .await?;
+    let logins = target.log_in(Some(&backups)).await;
+    let mut audit =
+        audit_system_with(system, &logins, &SystemFilter::default(), Some(&backups)).await?;
+    recorder
+        .record_system(&mut audit, &backups, &system.origin())
+        .await
+}

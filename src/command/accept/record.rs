@@ -1,0 +1,196 @@
+//! Records that losses were intended, in each place that has backups.
+
+use std::path::{Path, PathBuf};
+
+use glob::Pattern;
+use lifeboat_repository::{Acceptance, PruneOptions, Repository};
+
+use crate::command::Failure;
+use crate::command::report_files::write_atomically;
+use crate::command::saved::is_any_repository;
+use crate::ui;
+use lifeboat_archive::model::Origin;
+use lifeboat_engine::audit::{Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups};
+
+/// The names that the user accepts, and what was recorded for them.
+pub(crate) struct Recorder<'a> {
+    patterns: &'a [Pattern],
+    directories: Vec<&'a PathBuf>,
+    /// The patterns that have named no finding so far.
+    unused: Vec<&'a Pattern>,
+    /// The name of each stream or consumer, with what it lacks.
+    pub(super) accepted: Vec<(String, String)>,
+    /// The findings that no backup dates, so that no record can limit them.
+    pub(super) refused: Vec<String>,
+}
+
+pub(crate) struct AuditedAccount<'a> {
+    pub(crate) name: Option<&'a str>,
+    pub(crate) origin: Origin,
+    pub(crate) saved: &'a SavedAccount,
+}
+
+impl<'a> Recorder<'a> {
+    pub(crate) fn new(patterns: &'a [Pattern], backups: &'a [PathBuf]) -> Self {
+        Self {
+            patterns,
+            directories: backups
+                .iter()
+                .filter(|path| !is_any_repository(path))
+                .collect(),
+            unused: patterns.iter().collect(),
+            accepted: Vec::new(),
+            refused: Vec::new(),
+        }
+    }
+
+    pub(crate) async fn record_system(
+        &mut self,
+        audit: &mut SystemAudit,
+        backups: &SystemBackups,
+        system: &Origin,
+    ) -> Result<(), Failure> {
+        for (name, account) in &mut audit.accounts {
+            if let Some(saved) = backups.accounts.get(&account.id) {
+                let mut origin = system.clone();
+                origin.account = Some(account.id.clone());
+                let audited = AuditedAccount {
+                    name: Some(name),
+                    origin,
+                    saved,
+                };
+                self.record(&audited, &mut account.absences).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the absences that the patterns name, and removes them from the findings.
+    pub(crate) async fn record(
+        &mut self,
+        account: &AuditedAccount<'_>,
+        absences: &mut Vec<Absence>,
+    ) -> Result<(), Failure> {
+        let is_named =
+            |absence: &Absence, patterns: &[Pattern]| absence.is_dismissed(account.name, patterns);
+        self.unused.retain(|pattern| {
+            !absences
+                .iter()
+                .any(|absence| is_named(absence, std::slice::from_ref(pattern)))
+        });
+
+        // A finding about a backup hides an incident of the same kind.
+        let incidents = account.saved.incidents.iter();
+        let incidents =
+            Vec::from_iter(incidents.filter(|incident| is_named(incident, self.patterns)));
+        let is_recordable =
+            |absence: &Absence| absence.backup().is_some() || incidents.contains(&absence);
+        let accepted = Vec::from_iter(absences.extract_if(.., |absence| {
+            is_named(absence, self.patterns) && is_recordable(absence)
+        }));
+        let refused = absences
+            .iter()
+            .filter(|absence| is_named(absence, self.patterns));
+        self.refused
+            .extend(refused.map(|absence| account.label(absence)));
+        if accepted.is_empty() {
+            return Ok(());
+        }
+
+        for directory in &self.directories {
+            account.add_to_directory(directory, &accepted)?;
+        }
+        Box::pin(account.add_to_repositories(&accepted, &incidents)).await?;
+        let summary = |absence: &Absence| match absence.backup() {
+            Some(_) => absence.summary(),
+            None => String::from("its incident is closed"),
+        };
+        self.accepted.extend(
+            accepted
+                .iter()
+                .map(|absence| (account.label(absence), summary(absence))),
+        );
+        Ok(())
+    }
+
+    pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
+        self.accepted
+            .iter()
+            .map(|(name, what)| format!("accepted: {name}: {what}"))
+    }
+
+    /// Warns of each name for which nothing was recorded, such as a mistyped one.
+    pub(crate) fn warn(&self) {
+        for pattern in &self.unused {
+            ui::status(&format!(
+                "warning: {pattern} has no effect, because no stream or consumer of this name lacks anything"
+            ));
+        }
+        for name in &self.refused {
+            ui::status(&format!(
+                "warning: {name} is not accepted, because it has no usable backup; move its damaged backups elsewhere, or pass --accept to audit and triage"
+            ));
+        }
+    }
+}
+
+impl AuditedAccount<'_> {
+    fn label(&self, absence: &Absence) -> String {
+        let parts = [
+            self.name,
+            Some(&absence.stream),
+            absence.consumer.as_deref(),
+        ];
+        Vec::from_iter(parts.into_iter().flatten()).join("/")
+    }
+
+    fn add_to_directory(&self, directory: &Path, absences: &[Absence]) -> Result<(), Failure> {
+        let added = Vec::from_iter(
+            absences
+                .iter()
+                .filter_map(|absence| absence.confirmation(&self.origin)),
+        );
+        if added.is_empty() {
+            return Ok(());
+        }
+        let mut file = ConfirmationFile::read(directory)?;
+        file.confirmed.extend(added);
+        let written = write_atomically(
+            &ConfirmationFile::path(directory),
+            &serde_json::to_string_pretty(&file)?,
+        );
+        written.map_err(|failure| {
+            let text = format!(
+                "{failure}; if the backups are read-only, pass --accept to audit and triage instead"
+            );
+            Failure::new(failure.exit, text)
+        })
+    }
+
+    async fn add_to_repositories(
+        &self,
+        absences: &[Absence],
+        incidents: &[&Absence],
+    ) -> Result<(), Failure> {
+        for location in self.saved.newest_points.keys() {
+            let mut acceptance = Acceptance::default();
+            acceptance.incidents.extend(
+                incidents
+                    .iter()
+                    .map(|incident| (incident.stream.clone(), incident.consumer.clone())),
+            );
+            let losses = absences
+                .iter()
+                .filter_map(|absence| absence.confirmation_in_repository(&self.origin));
+            acceptance.losses.extend(losses);
+
+            let mut options = PruneOptions::default();
+            options.acceptance = Some(acceptance);
+            let repository = Repository::open(&location.to_string_lossy()).await?;
+            for incident in repository.prune(&options).await?.forgotten {
+                ui::status(&format!("closed incident: {incident}"));
+            }
+        }
+        Ok(())
+    }
+}

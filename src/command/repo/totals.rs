@@ -1,0 +1,59 @@
+//! Sums up the points of the accounts that make up a point of their system.
+
+use std::collections::BTreeMap;
+
+use lifeboat_repository::{
+    Catalog, Point, Repository, RepositoryError, SystemPoint, SystemRepository,
+};
+
+use lifeboat_engine::backup::for_each_account;
+
+#[derive(Default)]
+pub(super) struct Totals {
+    pub(super) messages: u64,
+    pub(super) added_messages: u64,
+    pub(super) added_bytes: u64,
+}
+
+/// The catalog of each account, and its last point that was read, by id.
+#[derive(Default)]
+pub(super) struct AccountPoints(BTreeMap<String, (Catalog, Point)>);
+
+impl AccountPoints {
+    /// The points of the system have to come in their order. An account whose point is damaged counts as empty.
+    pub(super) async fn sum_up(
+        &mut self,
+        system: &SystemRepository,
+        point: &SystemPoint,
+    ) -> Result<Totals, RepositoryError> {
+        let reads = system.accounts(point).into_iter().map(|(id, _, location)| {
+            let (known, number) = (self.0.get(id).cloned(), point.points[id]);
+            async move {
+                let catalog = match known {
+                    Some((catalog, last)) if last.number == number => {
+                        return Ok((id, catalog, last, false));
+                    }
+                    Some((catalog, _)) => catalog,
+                    None => Repository::open(&location).await?.catalog().await?,
+                };
+                let point = catalog.point(number).await?;
+                Ok((id, catalog, point, true))
+            }
+        });
+
+        let mut totals = Totals::default();
+        for read in for_each_account(Vec::from_iter(reads)).await {
+            let (id, catalog, point, is_new) = match read {
+                Err(RepositoryError::Damaged { .. } | RepositoryError::InvalidInput(_)) => continue,
+                read => read?,
+            };
+            totals.messages += point.messages;
+            if is_new {
+                totals.added_messages += point.added_messages;
+                totals.added_bytes += point.added_bytes;
+            }
+            self.0.insert(id.to_owned(), (catalog, point));
+        }
+        Ok(totals)
+    }
+}
