@@ -34,7 +34,7 @@ cases! {
     #[ignore = "slow"]
     replica_ahead_of_an_empty_majority_is_salvaged,
     #[ignore = "slow"]
-    newer_messages_of_a_replaced_stream_are_published_again,
+    newer_messages_of_a_replaced_stream_are_kept,
 }
 
 cases! {
@@ -481,4 +481,50 @@ cases! {
 #[ignore = "slow"]
 fn ordinary_week_on_three_nodes_raises_no_alarm() {
     run_python("months.run --seed 4 --cases 1 --days 7");
+}
+
+cases! {
+    newer:
+    #[ignore = "slow"]
+    purged_stream_keeps_its_sequences_and_its_mirror,
+    stream_that_began_again_follows_its_backup,
+    old_disk_adds_only_what_came_after_its_return,
+    newest_value_of_a_key_wins,
+    limits_evict_the_oldest_or_refuse_the_restore,
+    #[ignore = "slow"]
+    killed_replacement_keeps_the_newer_messages,
+    republished_messages_are_added_once,
+    republished_value_replaces_no_newer_one,
+}
+
+cases! {
+    consumers:
+    deleted_and_restarted_consumers_return_to_their_position,
+    consumer_of_another_history_is_refused,
+    consumer_of_a_queue_is_created_but_never_replaced,
+}
+
+cases! {
+    endings:
+    restore_closes_its_incident,
+    #[ignore = "slow"]
+    backups_of_an_outage_show_no_loss_after_the_restore,
+    incident_stays_open_until_its_messages_return,
+    restored_consumer_closes_its_incident,
+    #[ignore = "slow"]
+    acceptance_covers_one_loss_in_every_place,
+    acceptance_hides_no_larger_loss_before_the_next_point,
+    accepted_position_stays_accepted_in_later_points,
+    logins_names_and_places_work_in_every_command,
+}
+
+cases! {
+    applied:
+    nothing_is_destroyed_without_a_terminal_and_a_yes,
+    #[ignore = "slow"]
+    each_suspected_loss_gets_its_own_answer,
+    empty_system_is_restored_without_a_terminal,
+    journal_of_another_system_is_refused,
+    #[ignore = "slow"]
+    lost_quorum_is_recovered_although_a_restore_is_killed,
 }

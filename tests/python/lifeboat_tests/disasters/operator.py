@@ -18,7 +18,7 @@ RECOVERY_SECONDS = 420
 # The plans say two minutes. These streams are tiny.
 PATIENCE_SECONDS = 40
 ASLEEP = (Fate.STOPPED, Fate.SLOW)
-ADVICE = ("inspect", "stop-clients", "fence-node", "republish")
+ADVICE = ("inspect", "stop-clients", "fence-node", "sync-disks")
 
 
 class Operator:
@@ -76,14 +76,17 @@ class Operator:
             elif step["action"] == "triage-again" and step["command"]:
                 self.triage = step["command"]
             elif step["text"].endswith("create the streams again."):
-                shop = await self.site.login("shop")
-                await shop.create("NEW")
-                await shop.publish("NEW", 1)
+                await self.create_stream()
             elif step["action"] not in ("triage-again", *ADVICE):
                 self.log(f"{step['action']} {step['node'] or ''}")
                 self.actions.append(step["action"])
                 await self.carry_out(step)
                 self.last_change = time.monotonic()
+
+    async def create_stream(self) -> None:
+        shop = await self.site.login("shop")
+        await shop.create("NEW")
+        await shop.publish("NEW", 1)
 
     def declare_lost_servers(self) -> bool:
         options = [f" --lost {node}" for node in self.site.nodes_with(Fate.LOST)]
@@ -94,7 +97,7 @@ class Operator:
     def choose(self, step: Json) -> list[Json] | None:
         """Nothing was intended. It accepts a loss only if no step would repair it."""
         answers = {answer["kind"]: list(answer["steps"]) for answer in step["answers"]}
-        if any(own["destructive"] for own in answers.get("repair", [])):
+        if any(step["command"] for step in answers.get("repair", [])):
             return answers["repair"]
         has_lasted = time.monotonic() > self.last_change + PATIENCE_SECONDS
         return answers.get("accept", answers.get("lasts") if has_lasted else None)

@@ -79,4 +79,18 @@ async def check_recovery(site: Site, remains: dict[str, Remains]) -> None:
                 f"{stream}/{consumer} was at {floor}, and continues with {sequence}"
             )
     for stream in streams:
+        stored = await shop.read(stream)
+        assert len(stored) == len(set(stored)) or stream.startswith("ballast"), stream
+        # No disk has had the messages of a stream in memory.
+        later = [] if "memory" in stream else site.later.get(stream, [])
+        lost = set(later) - set(stored)
+        assert not lost, f"{stream} has lost {len(lost)} of {len(later)} later messages"
         await shop.publish(stream, 1)
+
+
+async def check_next_day(site: Site) -> None:
+    """The usual backup, audit and triage need no option for what has happened."""
+    logins = site.logins()
+    await site.expect(0, f"backup system b/tuesday {logins}")
+    await site.expect(0, f"audit --all-accounts --backups b {logins}")
+    await site.expect(0, f"triage --backups b {logins}")

@@ -1,4 +1,4 @@
-"""Causes disasters on real servers, follows the plans of `triage`, and checks the result.
+"""Causes disasters on real servers, recovers with `triage --apply`, and checks the result.
 
 The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server.
 """
@@ -16,38 +16,58 @@ from pathlib import Path
 
 from nats.errors import Error
 
+from lifeboat_tests.disasters.attendant import Attendant
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.operator import Operator
-from lifeboat_tests.disasters.oracle import check_recovery, find_remains
+from lifeboat_tests.disasters.oracle import check_next_day, check_recovery, find_remains
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.server import VERSION
 
 
 async def survive(path: Path, disaster: Disaster, version: str = VERSION) -> Operator:
+    """Types the commands that the plans print."""
     async with Site(path, disaster, version) as site:
-        await site.prepare()
-        await site.strike()
-        remains = await find_remains(site)
         operator = Operator(site)
-        await operator.recover()
-        await check_recovery(site, remains)
+        await rehearse(operator)
         return operator
 
 
-async def run_case(disaster: Disaster, jobs: asyncio.Semaphore) -> int | None:
-    """Returns the number of steps and triages. A failure keeps its directory."""
+async def survive_with_apply(
+    path: Path, disaster: Disaster, is_killed: bool = False
+) -> Attendant:
+    async with Site(path, disaster) as site:
+        attendant = Attendant(site, is_killed)
+        await rehearse(attendant)
+        return attendant
+
+
+async def rehearse(operator: Operator) -> None:
+    site = operator.site
+    await site.prepare()
+    await site.strike()
+    remains = await find_remains(site)
+    async with site.publishers():
+        await operator.recover()
+    await check_recovery(site, remains)
+    await check_next_day(site)
+
+
+async def run_case(
+    disaster: Disaster, is_killed: bool, jobs: asyncio.Semaphore
+) -> Attendant | None:
+    """A failure keeps its directory."""
     async with jobs:
         path = Path(tempfile.mkdtemp(prefix="disaster-"))
         try:
-            operator = await survive(path, disaster)
+            attendant = await survive_with_apply(path, disaster, is_killed)
         except (AssertionError, Error, OSError, RuntimeError) as error:
             (path / "failure.txt").write_text(traceback.format_exc())
             print(f"FAIL {disaster}: see {path}: {error!r:.300}", flush=True)
             return None
     shutil.rmtree(path)
-    actions = " ".join(operator.actions)
-    print(f"pass {disaster}: {operator.triages} triages; {actions}", flush=True)
-    return operator.triages + len(operator.actions)
+    actions = " ".join(attendant.actions)
+    print(f"pass {disaster}: {attendant.triages} runs; {actions}", flush=True)
+    return attendant
 
 
 async def main() -> int:
@@ -57,15 +77,27 @@ async def main() -> int:
     add("--seed", type=int, default=1, help="seed of the cases [default: 1]")
     add("--cases", type=int, default=60, help="number of cases [default: 60]")
     add("--jobs", type=int, default=6, help="parallel cases [default: 6]")
+    add("--kill-every", type=int, default=5, help="kill a restore [default: 5]")
     options = parser.parse_args()
     drawn = [Disaster.draw(options.seed, number) for number in range(options.cases)]
     disasters, jobs = options.disasters or drawn, asyncio.Semaphore(options.jobs)
-    results = await asyncio.gather(*(run_case(case, jobs) for case in disasters))
-    commands = [count for count in results if count is not None]
-    print(f"{len(commands)} of {len(results)} recovered on {VERSION}")
-    if commands:
-        print(f"commands: median {statistics.median(commands)}, most {max(commands)}")
-    return 0 if commands and len(commands) == len(results) else 1
+    results = await asyncio.gather(
+        *(
+            run_case(disaster, number % options.kill_every == 0, jobs)
+            for number, disaster in enumerate(disasters, 1)
+        )
+    )
+    passed = [attendant for attendant in results if attendant]
+    print(f"{len(passed)} of {len(results)} recovered on {VERSION}")
+    if passed:
+        print(f"killed: {sum(attendant.triages > 1 for attendant in passed)}")
+        print_counts("typed commands", [attendant.commands for attendant in passed])
+        print_counts("manual steps", [len(attendant.actions) for attendant in passed])
+    return 0 if passed and len(passed) == len(results) else 1
+
+
+def print_counts(name: str, counts: list[int]) -> None:
+    print(f"{name}: median {statistics.median(counts)}, most {max(counts)}")
 
 
 if __name__ == "__main__":

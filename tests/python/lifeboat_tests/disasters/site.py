@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
+import time
+from collections.abc import AsyncIterator
 from pathlib import Path
+
+import nats
+from nats.errors import Error
 
 from lifeboat_tests.disasters.draw import Disaster, Fate
 from lifeboat_tests.server import VERSION, Server, reserve_port
@@ -18,6 +24,7 @@ CONSUMER_REPLICAS = {"replicated": 0, "single": 1}
 SMALL_STORE, LARGE_STORE = 1_000_000, 1_000_000_000
 # A leader without a quorum steps down within this time.
 STEP_DOWN_SECONDS = 22
+PUBLISH_PAUSE_SECONDS = 3
 
 
 class Site(Servers):
@@ -27,6 +34,10 @@ class Site(Servers):
         self.fates = dict(zip(self.nodes, disaster.fates))
         self.published: dict[str, list[str]] = {}
         self.paused: set[str] = set()
+        # What was acknowledged after the failure, and the streams that get more.
+        self.later: dict[str, list[str]] = {}
+        self.busy_streams: set[str] = set()
+        self.publishing = asyncio.Lock()
         if len(self.nodes) == 6:
             self.clusters = dict(zip(self.nodes, ["east"] * 3 + ["west"] * 3))
 
@@ -72,7 +83,7 @@ class Site(Servers):
                     await self.create(shop, cluster, storage, replicas)
         await self.work(shop)
         if self.disaster.has_backup:
-            await self.expect(0, f"backup system b {self.logins()}")
+            await self.expect(0, f"backup system b/monday {self.logins()}")
         await self.work(shop)
         # Followers apply the last entries with the next heartbeat.
         await asyncio.sleep(3)
@@ -121,6 +132,56 @@ class Site(Servers):
         for node in self.nodes_with(Fate.EMPTY):
             await self.start_working(node)
             await asyncio.sleep(5)
+
+    async def publish_round(self) -> None:
+        """Tries each stream once. A message without an acknowledgement can be stored."""
+
+        async def publish(shop: Plain, stream: str) -> None:
+            payload = f"later {stream} {time.time_ns()}"
+            with contextlib.suppress(Error):
+                response = await shop.client.request(f"{stream}.x", payload.encode(), 1)
+                if "error" not in json.loads(response.data):
+                    self.later.setdefault(stream, []).append(payload)
+
+        async with self.publishing:
+            if shop := await self.try_login("shop"):
+                await asyncio.gather(*(publish(shop, s) for s in self.busy_streams))
+                await shop.client.close()
+
+    async def try_login(self, name: str) -> Plain | None:
+        urls = [self.processes[node].url for node in self.awake_nodes()]
+        options = {"user": name, "password": f"secret-{name}", "error_cb": ignore}
+        with contextlib.suppress(Error, OSError, asyncio.TimeoutError):
+            if urls:
+                connecting = nats.connect(urls, allow_reconnect=False, **options)
+                return Plain(name, await asyncio.wait_for(connecting, 2))
+        return None
+
+    @contextlib.asynccontextmanager
+    async def publishers(self) -> AsyncIterator[None]:
+        """Clients keep publishing, whatever the plans say about streams in files."""
+
+        async def keep_publishing() -> None:
+            while self.busy_streams:
+                await asyncio.sleep(PUBLISH_PAUSE_SECONDS)
+                await self.publish_round()
+
+        self.busy_streams = set(self.published)
+        await self.publish_round()
+        task = asyncio.create_task(keep_publishing())
+        try:
+            yield
+        finally:
+            self.busy_streams.clear()
+            await task
+
+    async def stop_publishers_of_memory(self) -> None:
+        async with self.publishing:
+            self.busy_streams = {s for s in self.busy_streams if "memory" not in s}
+
+
+async def ignore(_error: Exception) -> None:
+    pass
 
 
 async def consume(shop: Plain, stream: str, consumer: str) -> int:

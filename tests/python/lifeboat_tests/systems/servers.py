@@ -246,14 +246,17 @@ class Servers(contextlib.AsyncExitStack):
         contexts = (f"--context {name}" for name in names or self.accounts)
         return " ".join(["--sys-context sys", *contexts])
 
-    async def spawn(self, command: str) -> asyncio.subprocess.Process:
+    def environment(self) -> dict[str, str]:
         environment = {k: v for k, v in os.environ.items() if not k.startswith("NATS_")}
         environment["XDG_CONFIG_HOME"] = str(self.directory)
         environment["PATH"] = f"{Path(find_lifeboat()).parent}:{environment['PATH']}"
+        return environment
+
+    async def spawn(self, command: str) -> asyncio.subprocess.Process:
         process = await asyncio.create_subprocess_shell(
             f"exec {command}",
             cwd=self.directory,
-            env=environment,
+            env=self.environment(),
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
         )

@@ -1,0 +1,87 @@
+"""`triage --apply` asks before it destroys anything, and ends with a healthy system."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from lifeboat_tests.disasters.draw import Disaster
+from lifeboat_tests.disasters.run import survive_with_apply
+from lifeboat_tests.systems.fixtures import fill, read_all
+from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.systems.terminal import terminal
+
+APPLY = "lifeboat triage --apply --backups b"
+
+
+async def answer(servers: Servers, code: int, *answers: str) -> str:
+    with terminal(servers, f"{APPLY} {servers.logins()}") as session:
+        for text in answers:
+            assert await session.next_question(), session.output
+            session.answer(text)
+        assert not await session.next_question(), session.output
+        assert await session.exit_code() == code, session.output
+        return session.output
+
+
+async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        before = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        shop = await servers.login("shop")
+        await shop.api("STREAM.PURGE.ORDERS")
+
+        piped = await servers.run(f"sh -c 'yes | {APPLY} {servers.logins()}'")
+        piped.expect(10, "DESTRUCTIVE: Restore", "needs a terminal")
+        await answer(servers, 10, "y", "", "n")
+        assert await shop.read("ORDERS") == []
+
+        before["shop", "ORDERS"] += await shop.publish("ORDERS", 3)
+        output = await answer(servers, 0, "1", "y", "y")
+        assert await read_all(servers) == before
+        for text in ("Continuing", "came back shop/ORDERS: restored", "recovery took"):
+            assert text in output, output
+        assert not (path / "lifeboat-recovery.json").exists()
+
+
+async def each_suspected_loss_gets_its_own_answer(path: Path) -> None:
+    async with Servers(path, accounts=("billing", "shop")) as servers:
+        expected = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        expected["billing", "ORDERS"] = []
+        for account in servers.accounts:
+            client = await servers.login(account)
+            await client.api("STREAM.PURGE.ORDERS")
+            expected[account, "ORDERS"] += await client.publish("ORDERS", 2)
+
+        await answer(servers, 11, "s", "s")
+        output = await answer(servers, 0, "2", "1", "y", "y")
+        assert await read_all(servers) == expected
+        assert "lost      billing/ORDERS: accepted" in output, output
+        await servers.expect(0, f"triage --backups b {servers.logins()}")
+
+
+async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
+    async with Servers(path, accounts=("shop",), has_operator=True) as servers:
+        before = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        await servers.rebuild()
+        (await servers.run(f"{APPLY} {servers.logins()}")).expect(0, "came back")
+        assert await read_all(servers) == before
+
+
+async def journal_of_another_system_is_refused(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        sample = Path(__file__).parents[3] / "compat/samples/recovery-1.json"
+        servers.write("lifeboat-recovery.json", sample.read_text())
+        result = await servers.run(f"{APPLY} --sys-context shop")
+        result.expect(
+            15, "belongs to the recovery with the options `--sys-context sys`"
+        )
+        servers.write("lifeboat-recovery.json", "{")
+        (await servers.run(f"{APPLY} --sys-context sys")).expect(2, "delete the file")
+
+
+async def lost_quorum_is_recovered_although_a_restore_is_killed(path: Path) -> None:
+    disaster = Disaster.parse("working,lost,lost")
+    attendant = await survive_with_apply(path, disaster, is_killed=True)
+    assert "came back" in attendant.summary, attendant.summary

@@ -1,0 +1,221 @@
+"""A restore with `--keep-newer`, and `republish`, lose no message and repeat none."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import json
+import shutil
+from pathlib import Path
+
+from lifeboat_tests.advice.fixtures import (
+    SHOP,
+    add_worker,
+    consume,
+    shop_servers,
+    start,
+)
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+
+VERSIONS = ("2.10.26", "2.15.1")
+REPLACE = f"restore stream b --if-exists replace {SHOP}"
+KEEP = f"{REPLACE} --keep-newer"
+
+
+async def stored(shop: Plain, stream: str) -> list[Json]:
+    """Returns the messages with their sequences, subjects, headers and times."""
+    state = (await shop.api(f"STREAM.INFO.{stream}"))["state"]
+    sequences = range(max(state["first_seq"], 1), state["last_seq"] + 1)
+    found = [await shop.api(f"STREAM.MSG.GET.{stream}", {"seq": n}) for n in sequences]
+    return [response["message"] for response in found if response]
+
+
+async def put(shop: Plain, subject: str, value: str, **headers: str) -> None:
+    headers = {name.replace("_", "-"): text for name, text in headers.items()}
+    response = await shop.client.request(subject, value.encode(), 5, headers=headers)
+    assert "error" not in json.loads(response.data), response.data
+
+
+async def values(shop: Plain, stream: str) -> list[tuple[str, str]]:
+    return [
+        (message["subject"], base64.b64decode(message["data"]).decode())
+        for message in await stored(shop, stream)
+    ]
+
+
+async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
+    for version in VERSIONS:
+        async with shop_servers(path / version, version) as servers:
+            shop = await start(servers)
+            await shop.create("ORDERS")
+            await shop.create("COPY", mirror={"name": "ORDERS"})
+            await add_worker(shop, "ORDERS")
+            payloads = await shop.publish("ORDERS", 6)
+            await consume(shop, "ORDERS", 4)
+            await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            saved = await stored(shop, "ORDERS")
+            await shop.wait_for("COPY", await shop.publish("ORDERS", 2))
+            await shop.api("STREAM.PURGE.ORDERS")
+            payloads += await shop.publish("ORDERS", 3)
+            await consume(shop, "ORDERS", 2)
+            newer = await stored(shop, "ORDERS")
+
+            await servers.expect(12, f"{REPLACE} --dry-run", "by 3 newer messages")
+            await servers.expect(0, KEEP, "kept 3 newer messages", "worker up to 2")
+            assert await stored(shop, "ORDERS") == saved + newer
+            await servers.expect(0, KEEP)
+            assert await stored(shop, "ORDERS") == saved + newer
+            assert await consume(shop, "ORDERS", 5) == payloads[4:]
+            await shop.wait_for("COPY", await shop.publish("ORDERS", 1))
+
+
+async def stream_that_began_again_follows_its_backup(path: Path) -> None:
+    for version in VERSIONS:
+        async with shop_servers(path / version, version) as servers:
+            shop = await start(servers)
+            await shop.create("ORDERS")
+            payloads = await shop.publish("ORDERS", 4)
+            await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            await shop.api("STREAM.DELETE.ORDERS")
+            await shop.create("ORDERS")
+            # Its publisher has missed the acknowledgement of the last message.
+            await put(shop, "ORDERS.x", payloads[-1], Nats_Msg_Id=payloads[-1])
+            payloads += await shop.publish("ORDERS", 6)
+            newer = (await stored(shop, "ORDERS"))[1:]
+
+            for _ in range(2):
+                await servers.expect(0, KEEP)
+                assert await shop.read("ORDERS") == payloads
+            kept = (await stored(shop, "ORDERS"))[4:]
+            assert [message.pop("seq") for message in kept] == list(range(5, 11))
+            assert kept == [{k: v for k, v in m.items() if k != "seq"} for m in newer]
+
+
+async def old_disk_adds_only_what_came_after_its_return(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop, disk = await start(servers), servers.directory / "n1"
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 4)
+        await asyncio.to_thread(servers.stop)
+        shutil.copytree(disk, path / "old")
+        shop = await start(servers)
+        await shop.api("STREAM.MSG.DELETE.ORDERS", {"seq": 2})
+        payloads = [payloads[0], *payloads[2:], *await shop.publish("ORDERS", 3)]
+        await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+        servers.kill(wipe=".")
+        (path / "old").rename(disk)
+        shop = await start(servers)
+        payloads += await shop.publish("ORDERS", 5)
+
+        await servers.expect(0, f"{REPLACE} --dry-run", "by 5 newer messages")
+        await servers.expect(0, KEEP, "had removed or overwritten 1 message")
+        assert await shop.read("ORDERS") == payloads
+
+
+async def newest_value_of_a_key_wins(path: Path) -> None:
+    config = {"max_msgs_per_subject": 2, "allow_rollup_hdrs": True}
+    for version in VERSIONS:
+        async with shop_servers(path / version, version) as servers:
+            shop = await start(servers)
+            await shop.create("KEYS", **config)
+            for key in "aabbc":
+                await put(shop, f"KEYS.{key}", "old")
+            await servers.expect(0, f"backup stream KEYS b {SHOP}")
+            await shop.api("STREAM.DELETE.KEYS")
+            await shop.create("KEYS", **config)
+            await put(shop, "KEYS.a", "new")
+            await put(shop, "KEYS.b", "purged", Nats_Rollup="sub")
+
+            await servers.expect(0, KEEP)
+            assert await values(shop, "KEYS") == [
+                ("KEYS.a", "old"),
+                ("KEYS.c", "old"),
+                ("KEYS.a", "new"),
+                ("KEYS.b", "purged"),
+            ]
+
+
+async def limits_evict_the_oldest_or_refuse_the_restore(path: Path) -> None:
+    for discard in ("old", "new"):
+        (path / discard).mkdir()
+        async with shop_servers(path / discard, VERSIONS[1]) as servers:
+            shop = await start(servers)
+            await shop.create("ORDERS", max_msgs=5, discard=discard)
+            saved = await shop.publish("ORDERS", 4)
+            await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            await shop.api("STREAM.PURGE.ORDERS")
+            newer = await shop.publish("ORDERS", 3)
+
+            if discard == "old":
+                await servers.expect(0, KEEP, "evicted the oldest 2 messages")
+                assert await shop.read("ORDERS") == saved[2:] + newer
+            else:
+                await servers.expect(15, KEEP, "no room for 2 messages")
+                newer += await shop.publish("ORDERS", 1)
+                await servers.expect(0, f"{KEEP} --set max_msgs=10")
+                assert await shop.read("ORDERS") == saved + newer
+
+
+async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1], nodes=3) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS", num_replicas=3)
+        payloads = await shop.publish("ORDERS", 4)
+        await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+        # The first kill leaves no stream, and the second an unfinished one.
+        for advisory in ("DELETED", "RESTORE_COMPLETE"):
+            await shop.api("STREAM.DELETE.ORDERS")
+            await shop.create("ORDERS", num_replicas=3)
+            newer = await shop.publish("ORDERS", 3)
+            subject = f"$JS.EVENT.ADVISORY.STREAM.{advisory}.ORDERS"
+            events = await shop.client.subscribe(subject)
+            restore = await servers.spawn(f"lifeboat {KEEP}")
+            await events.next_msg(60)
+            restore.kill()
+            await restore.wait()
+
+            await until(lambda: servers.expect(0, KEEP))
+            assert await shop.read("ORDERS") == payloads + newer
+            assert await shop.streams() == ["ORDERS"]
+
+
+async def republished_messages_are_added_once(path: Path) -> None:
+    for version in VERSIONS:
+        async with shop_servers(path / version, version) as servers:
+            shop = await start(servers)
+            await shop.create("ORDERS")
+            for number in range(40):
+                await put(shop, f"ORDERS.{number % 20}", "same", Number=str(number))
+            await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            await shop.api("STREAM.PURGE.ORDERS", {"seq": 31})
+            await put(shop, "ORDERS.3", "same")
+
+            republish = f"republish b {SHOP}"
+            await servers.expect(0, f"{republish} --dry-run", "30 messages would be")
+            await servers.expect(0, f"{republish} --subject ORDERS.3", "2 messages pub")
+            await servers.expect(0, republish, "28 messages published")
+            await servers.expect(0, republish, "0 messages published", "had 40")
+            headers = [m.get("hdrs", "") for m in await stored(shop, "ORDERS")][11:]
+            texts = [base64.b64decode(block).decode() for block in headers]
+            numbers = [int(text.split("Number: ")[1].split()[0]) for text in texts]
+            assert numbers == [3, 23, *(n for n in range(30) if n % 20 != 3)]
+
+
+async def republished_value_replaces_no_newer_one(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("KEYS", max_msgs_per_subject=1)
+        await shop.create("OTHER", max_msgs=1)
+        for key in "ab":
+            await put(shop, f"KEYS.{key}", "old")
+        await servers.expect(0, f"backup stream KEYS b {SHOP}")
+        await shop.api("STREAM.PURGE.KEYS")
+        await put(shop, "KEYS.a", "new")
+
+        republish = f"republish b {SHOP}"
+        await servers.expect(15, f"{republish} --stream OTHER", "does not listen on")
+        await servers.expect(0, republish, "a key has a newer value")
+        assert await values(shop, "KEYS") == [("KEYS.a", "new"), ("KEYS.b", "old")]
+        await servers.expect(0, f"{republish} --force")
+        assert await values(shop, "KEYS") == [("KEYS.b", "old"), ("KEYS.a", "old")]
