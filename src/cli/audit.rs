@@ -7,10 +7,15 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
 use super::shared::{dismissal, pattern};
-use super::{AnyLogins, EXIT_CODES, Names, Output};
+use super::{AnyLogins, Names, Output, with_examples};
+
+const EXAMPLES: &[&str] = &[
+    "lifeboat audit --context prod --backups /backups --max-age 26h",
+    "lifeboat audit --all-accounts --sys-context sys --context shop --repo /backups/repo",
+];
 
 #[derive(Debug, Args)]
-#[command(after_help = EXIT_CODES, group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true))]
+#[command(after_help = with_examples(EXAMPLES), group = ArgGroup::new("sources").args(["backups", "repo"]).multiple(true))]
 pub(crate) struct Audit {
     /// Audit all accounts and the meta group, through the system account
     ///

@@ -7,7 +7,9 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 
 use super::explore::{DrillExplore, EXPLORE_HELP};
-use super::{Connect, EXIT_CODES, Names, Reports, RuntimeArgs, ServerArgs, TableArgs};
+use super::{
+    Connect, EXIT_CODES, Names, Reports, RuntimeArgs, ServerArgs, TableArgs, with_examples,
+};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Drill {
@@ -16,11 +18,7 @@ pub(crate) enum Drill {
     /// Each drill starts real servers, breaks and recovers them, and reads every replica from its disk. The result is
     /// pass, fail or inconclusive. A missing server binary is downloaded. Drills that were selected by group, guarantee
     /// or pattern are skipped if this machine can't run them. The exit code is then 11, unless --allow-skipped names them.
-    #[command(after_help = format!("Examples:
-  lifeboat drill run r3-leader-replaced --server-version 2.14.6
-  lifeboat drill run drills/*.toml --junit drills.xml --html
-
-{EXIT_CODES}"))]
+    #[command(after_help = with_examples(&["lifeboat drill run r3-leader-replaced --server-version 2.14.6", "lifeboat drill run drills/*.toml --junit drills.xml --html"]))]
     Run(DrillRun),
     /// Write the first drills for your own streams
     ///
@@ -30,6 +28,8 @@ pub(crate) enum Drill {
     ///
     /// With --helm-chart, it writes drills for that release: a lost pod, a rolling restart, an upgrade, and the loss of all
     /// volumes. It then reads a live system only with --context or --server.
+    #[command(after_help = "Example:
+  lifeboat drill init drills --context prod --server-config nats.conf")]
     Init(Box<DrillInit>),
     /// List the groups of built-in drills, or the selected drills
     ///

@@ -76,25 +76,42 @@ Exit codes:
    16  unsupported format, such as that of a newer release
   130  interrupted";
 
-pub(crate) const FIRST_STEPS: &str = "\
-Lifeboat tests on real servers whether NATS JetStream can be recovered after a
-failure. To begin, try one of these:
+const QUESTIONS: &str = "\
+Lifeboat tests on real servers whether you can recover NATS JetStream after a
+failure, and carries out the recovery. It answers four questions:
 
-Kill a server with its disk, and restore the stream from a backup:
+Is my service safe?
+    one test in Python, Go or Rust; see docs/embed/service.md
+
+Does our runbook work?
+    lifeboat drill init drills --context prod
+    lifeboat drill run drills/lost-cluster.toml
+
+May we upgrade?
+    lifeboat qualify --to 2.15.1 --context prod
+
+How do we recover?
+    lifeboat triage --apply --sys-context sys --context prod --backups /backups";
+
+const WITHOUT_SERVERS: &str = "\
+To try it without servers of your own, kill one with its disk, and restore the stream:
     lifeboat drill run r1-restored-from-backup
 
-Start a cluster, and break it yourself:
-    lifeboat lab up
+`lifeboat --help` lists all commands, also those that take and test backups.";
 
-Back up an account, and test whether the backup can be restored:
-    lifeboat backup account ./nightly --context NAME
-    lifeboat restore test ./nightly
+/// What the program prints without a command.
+pub(crate) fn first_steps() -> String {
+    format!("{QUESTIONS}\n\n{WITHOUT_SERVERS}")
+}
 
-`lifeboat --help` lists all commands.";
+/// Ends the help of a command with examples and the exit codes.
+fn with_examples(examples: &[&str]) -> String {
+    format!("Examples:\n  {}\n\n{EXIT_CODES}", examples.join("\n  "))
+}
 
 /// Test the recovery of NATS JetStream on real servers.
 #[derive(Debug, Parser)]
-#[command(name = "lifeboat", version = env!("BUILT_VERSION"), after_help = EXIT_CODES)]
+#[command(name = "lifeboat", version = env!("BUILT_VERSION"), long_about = QUESTIONS, after_help = EXIT_CODES)]
 pub struct Cli {
     /// The command. Without one, the program shows what to try first.
     #[command(subcommand)]
@@ -174,9 +191,12 @@ pub(crate) enum Command {
     Audit(Box<Audit>),
     /// Say what to do after a failure, or do it with --apply
     ///
-    /// Without --apply, it only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and --lost does not
-    /// name it, no step deletes anything. The exit code is 0 if the system is healthy, 10 if there is something to do,
-    /// and 11 if it needs time or your decision.
+    /// Without --apply, it only reads, answers within 15 seconds, and needs no meta leader. While a server is silent and
+    /// --lost does not name it, no step deletes anything. The exit code is 0 if the system is healthy, 10 if there is
+    /// something to do, and 11 if it needs time or your decision.
+    #[command(after_help = "Examples:
+  lifeboat triage --sys-context sys --context shop --backups /backups
+  lifeboat triage --apply --sys-context sys --context shop --repo /backups/repo")]
     Triage(Box<Triage>),
     /// Record that what streams lack of their backups was deleted on purpose
     ///
@@ -189,10 +209,7 @@ pub(crate) enum Command {
     ///
     /// They keep their subjects, headers and order, and get new sequences and times. A repeated run adds nothing twice, unless the
     /// stream has removed a message again. A key that has a newer value keeps it.
-    #[command(after_help = format!("Example:
-  lifeboat republish /backups/monday/ORDERS --subject 'orders.eu.>' --context prod --dry-run
-
-{EXIT_CODES}"))]
+    #[command(after_help = with_examples(&["lifeboat republish /backups/monday/ORDERS --subject 'orders.eu.>' --context prod --dry-run"]))]
     Republish(Box<Republish>),
     /// Save and apply the configurations of streams and consumers as files
     #[command(subcommand)]

@@ -169,6 +169,9 @@ pub(crate) struct Extract {
 The result is DIR/ACCOUNT/STREAM. A source that does not name its account joins the one with which it shares a message,
 and otherwise the account `default`. The exit code is 12 if anything is missing.
 
+Example:
+  lifeboat salvage disk-n1 disk-n2 /backups/monday --out saved
+
 {EXIT_CODES}"))]
 pub(crate) struct Salvage {
     /// Data directories of stopped servers, directories of streams, and backups

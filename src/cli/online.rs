@@ -11,8 +11,8 @@ use super::repair::RestoreConsumer;
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
-    Connect, EXIT_CODES, FromRepo, Names, Output, OverrideArgs, RestoreTest, SystemConnect,
-    SystemNames, ToRepo,
+    Connect, FromRepo, Names, Output, OverrideArgs, RestoreTest, SystemConnect, SystemNames,
+    ToRepo, with_examples,
 };
 
 #[derive(Debug, Subcommand)]
@@ -22,23 +22,19 @@ pub(crate) enum Backup {
     /// The directory is created when the backup is complete: verified, compared with the stream, and synced to
     /// disk. Clients can publish and consume during the backup: keys, objects and jobs that they replace are
     /// read after the snapshot.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = with_examples(&["lifeboat backup stream ORDERS /backups/orders --context prod"]))]
     Stream(Box<BackupStream>),
     /// Back up all streams of an account, each to its own directory, or to a repository
     ///
     /// If streams or durable consumers could not be saved, they are listed and the exit code is 12. --resume
     /// continues an interrupted or incomplete backup.
-    #[command(after_help = format!("Examples:
-  lifeboat backup account /backups/monday --context prod
-  lifeboat backup account --repo /backups/repo --context prod
-
-{EXIT_CODES}"))]
+    #[command(after_help = with_examples(&["lifeboat backup account /backups/monday --context prod", "lifeboat backup account --repo /backups/repo --context prod"]))]
     Account(Box<BackupAccount>),
     /// Back up all accounts of a cluster and their JWTs, to a directory or a repository
     ///
     /// The system account lists the streams, and each account needs a login to read them. An account with streams and
     /// without a login is named, and the exit code is 12. No private key is saved.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = with_examples(&["lifeboat backup system /backups/monday --sys-context sys --context shop --context billing", "lifeboat backup system --repo /backups/repo --every 10s --sys-context sys --context shop"]))]
     System(Box<BackupSystem>),
 }
 
@@ -130,33 +126,26 @@ pub(crate) enum Restore {
     ///
     /// The restore succeeds if every replica has every message and every durable consumer has its position. If
     /// it fails, the new stream is deleted. --dry-run prints the plan.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = with_examples(&["lifeboat restore stream /backups/monday/ORDERS --context prod --dry-run", "lifeboat restore stream ORDERS --repo /backups/repo --at last-good --if-exists replace --keep-newer --context prod"]))]
     Stream(Box<RestoreStream>),
     /// Restore the streams of an account backup, upstreams before their mirrors
     ///
     /// All streams are planned before the first one is restored. If some can't be restored, they are listed with
     /// the reason, the others are restored, and the exit code is 12. Repeat the command with --if-exists skip to
     /// continue.
-    #[command(after_help = format!("Examples:
-  lifeboat restore account /backups/monday --context prod --dry-run
-  lifeboat restore account /backups/monday --context prod --replace-empty
-
-{EXIT_CODES}"))]
+    #[command(after_help = with_examples(&["lifeboat restore account /backups/monday --context prod --dry-run", "lifeboat restore account /backups/monday --context prod --replace-empty"]))]
     Account(Box<RestoreAccount>),
     /// Restore all accounts of a system backup: missing JWTs, then upstreams before their copies
     ///
     /// Each account is restored only through a login that the servers confirm as its own. A newer JWT is never
     /// replaced. What can't be restored is listed with the reason, the rest is restored, and the exit code is 12.
-    #[command(after_help = EXIT_CODES)]
+    #[command(after_help = with_examples(&["lifeboat restore system /backups/monday --sys-context sys --context shop --dry-run"]))]
     System(Box<RestoreSystem>),
     /// Restore the definition and the position of a consumer, and leave its stream alone
     ///
     /// It refuses if the consumer would skip messages, or a queue could drop jobs. With --repo, the default is the point from
     /// before the consumer was deleted.
-    #[command(after_help = format!("Example:
-  lifeboat restore consumer /backups/monday/ORDERS worker --context prod
-
-{EXIT_CODES}"))]
+    #[command(after_help = with_examples(&["lifeboat restore consumer /backups/monday/ORDERS worker --context prod"]))]
     Consumer(Box<RestoreConsumer>),
     /// Test a backup: restore it on a temporary cluster, compare it, and use it
     ///

@@ -8,6 +8,9 @@ use clap::Args;
 use super::{Connect, FromRepo, Names, Output, OverrideArgs, Reports, RuntimeArgs};
 
 pub(super) const CHECKS: &str = "\
+Example:
+  lifeboat restore test /backups/monday --max-age 26h
+
 Checks:
   sound      all files and checksums are correct
   complete   the backup has everything that the stream had

@@ -36,7 +36,7 @@ use failure::{exit_of_backup, exit_of_request, worst_exit};
 use interrupt::{interruption, unless};
 
 use crate::cli::{
-    Backup, Cli, Command, Config, Drill, FIRST_STEPS, Lab, Maintain, Names, Restore, Servers,
+    Backup, Cli, Command, Config, Drill, Lab, Maintain, Names, Restore, Servers, first_steps,
 };
 use crate::exit::Exit;
 use crate::ui;
@@ -69,7 +69,7 @@ pub fn run(cli: Cli) -> io::Result<Exit> {
 async fn run_command(cli: Cli) -> Exit {
     let Some(command) = cli.command else {
         // A script whose arguments are missing has to fail.
-        ui::status(FIRST_STEPS);
+        ui::status(&first_steps());
         return Exit::Usage;
     };
     if cli.verbose {

@@ -97,6 +97,23 @@ fn documented_commands_are_valid() {
 }
 
 #[test]
+fn examples_in_the_help_are_valid() {
+    let help = fs::read_to_string(root().join("docs/reference/commands.md")).unwrap();
+    let lines = help.lines().filter(|line| line.starts_with("  "));
+    let examples = Vec::from_iter(
+        lines
+            .map(str::trim)
+            .filter(|line| line.starts_with("lifeboat ")),
+    );
+    assert!(examples.len() > 25, "{examples:#?}");
+    for example in examples {
+        if let Err(error) = Cli::try_parse_from(arguments(example)) {
+            panic!("{example}\n{error}");
+        }
+    }
+}
+
+#[test]
 fn documented_scenarios_are_valid() {
     let lifeboat = Lifeboat::new();
     let mut count = 0;
@@ -137,6 +154,7 @@ fn links_between_documents_are_valid() {
         "ARCHITECTURE.md",
         "CHANGELOG.md",
         "CONTRIBUTING.md",
+        "UPGRADING.md",
         "benches/README.md",
         "fuzz/README.md",
         "tests/README.md",
@@ -191,7 +209,6 @@ fn first_pages_stay_short() {
 #[test]
 fn rust_examples_are_those_that_rustdoc_compiles() {
     for (page, readme) in [
-        ("README.md", "crates/drill/README.md"),
         ("docs/embed/rust.md", "crates/drill/README.md"),
         ("docs/embed/harness.md", "harness/README.md"),
     ] {
