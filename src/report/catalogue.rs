@@ -7,8 +7,7 @@ use comfy_table::ContentArrangement;
 use serde_json::{Value, json};
 
 use super::{align_right, text_table};
-use crate::matrix::{Cell, RunDetails, Table};
-use crate::model::TestResult;
+use crate::matrix::{Cell, Table};
 use crate::scenario::{Scenario, Source};
 
 /// Titles of the groups of drills, by directory.
@@ -100,20 +99,11 @@ pub(crate) fn groups_text(sources: &[Source]) -> String {
     format!("{}\n\n{hint}", table.trim_fmt())
 }
 
-/// Creates a section for each group, with a row for each drill. The results are taken from a matrix.
+/// Creates a summary of each server version, and a section for each group, with a row for each drill. The results are taken
+/// from a matrix.
 pub fn catalogue(sources: &[Source], matrix: &Table) -> String {
-    catalogue_with_releases(sources, matrix, &RunDetails::default())
-}
-
-/// Like [`catalogue`], and with the release that has judged the newest run of each cell.
-pub(crate) fn catalogue_with_releases(
-    sources: &[Source],
-    matrix: &Table,
-    details: &RunDetails,
-) -> String {
-    let sections =
-        groups(sources).map(|group| section(group.title, &group.drills, matrix, details));
-    sections.collect::<Vec<_>>().join("\n\n")
+    let sections = groups(sources).map(|group| section(group.title, &group.drills, matrix));
+    Vec::from_iter([summary(sources, matrix)].into_iter().chain(sections)).join("\n\n")
 }
 
 struct Group<'a> {
@@ -140,87 +130,93 @@ fn groups(sources: &[Source]) -> impl Iterator<Item = Group<'_>> {
     groups.into_values()
 }
 
-fn section(title: &str, sources: &[&Source], matrix: &Table, details: &RunDetails) -> String {
-    let versions: Vec<&str> = matrix
-        .servers
-        .iter()
-        .map(|server| server.version.as_str())
-        .collect();
-    let mut lines = vec![
-        format!("### {title}"),
-        String::new(),
-        row(&[
-            &["drill", "guarantee", "description"],
-            &versions[..],
-            &["known failures"],
-        ]
-        .concat()),
-        format!("|{}", "---|".repeat(versions.len() + 4)),
+/// What the runs of a drill on one version have shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Record {
+    Passes,
+    FailsSometimes,
+    FailsAlways,
+    Inconclusive,
+}
+
+impl Record {
+    const COLUMNS: [(Self, &str); 4] = [
+        (Self::Passes, "pass"),
+        (Self::FailsSometimes, "fail in some runs"),
+        (Self::FailsAlways, "fail in every run"),
+        (Self::Inconclusive, "inconclusive in some runs"),
     ];
-    for source in sources {
-        let scenario = &source.scenario;
-        let group = source.group();
-        let name = format!("[`{0}`]({group}/{0}.toml)", scenario.name);
-        let results: Vec<String> = versions
-            .iter()
-            .map(|version| {
-                matrix
-                    .cell(&scenario.name, version)
-                    .map_or_else(|| String::from("-"), |cell| cell_text(cell, details))
-            })
-            .collect();
-        let known: Vec<_> = scenario
-            .expect
-            .known
-            .iter()
-            .map(|known| {
-                let loss = known.max_lost.iter();
-                let loss = loss.map(|bound| format!(" (at most {bound} lost)"));
-                format!(
-                    "{}: {}{}",
-                    known.server,
-                    known.because,
-                    loss.collect::<String>()
-                )
-            })
-            .collect();
-        let known = known.join("; ");
-        let mut columns = vec![name.as_str(), &scenario.guarantee, &scenario.about];
-        columns.extend(results.iter().map(String::as_str));
-        columns.push(&known);
+
+    fn of(cell: &Cell) -> Self {
+        match cell.failed {
+            0 if cell.inconclusive > 0 => Self::Inconclusive,
+            0 => Self::Passes,
+            failed if failed < cell.runs => Self::FailsSometimes,
+            _ => Self::FailsAlways,
+        }
+    }
+}
+
+fn summary(sources: &[Source], matrix: &Table) -> String {
+    let titles = Record::COLUMNS.map(|(_, title)| title);
+    let mut lines = header(&[&["nats-server", "drills"], &titles[..]].concat());
+    for server in &matrix.servers {
+        let cells = sources.iter();
+        let cells = cells.filter_map(|source| matrix.cell(&source.scenario.name, &server.version));
+        let records = Vec::from_iter(cells.map(Record::of));
+        let count = |record| records.iter().filter(|other| **other == record).count();
+
+        let mut columns = vec![server.version.clone(), records.len().to_string()];
+        columns.extend(Record::COLUMNS.map(|(record, _)| count(record).to_string()));
         lines.push(row(&columns));
     }
     lines.join("\n")
 }
 
+fn section(title: &str, sources: &[&Source], matrix: &Table) -> String {
+    let versions = Vec::from_iter(matrix.servers.iter().map(|server| server.version.as_str()));
+    let mut lines = vec![format!("### {title}"), String::new()];
+    lines.extend(header(
+        &[&["drill"], &versions[..], &["known failures"]].concat(),
+    ));
+    for source in sources {
+        let scenario = &source.scenario;
+        let mut columns = vec![format!(
+            "[`{0}`]({1}/{0}.toml)",
+            scenario.name,
+            source.group()
+        )];
+        columns.extend(versions.iter().map(|version| {
+            let cell = matrix.cell(&scenario.name, version);
+            cell.map_or_else(|| String::from("-"), cell_text)
+        }));
+        let known = scenario.expect.known.iter();
+        columns.push(Vec::from_iter(known.map(|known| format!("`{}`", known.server))).join(" "));
+        lines.push(row(&columns));
+    }
+    lines.join("\n")
+}
+
+fn header(titles: &[&str]) -> Vec<String> {
+    vec![row(titles), format!("|{}", "---|".repeat(titles.len()))]
+}
+
 /// Formats a row of a Markdown table.
-fn row(columns: &[&str]) -> String {
+fn row(columns: &[impl AsRef<str>]) -> String {
     let columns: Vec<_> = columns
         .iter()
-        .map(|column| column.replace('|', "\\|"))
+        .map(|column| column.as_ref().replace('|', "\\|"))
         .collect();
     format!("| {} |", columns.join(" | "))
 }
 
-fn cell_text(cell: &Cell, details: &RunDetails) -> String {
-    let release = cell
-        .history
-        .last()
-        .and_then(|run| details.of_run(&run.at)?.lifeboat.as_deref());
-    match release.and_then(|release| release.split('+').next()) {
-        Some(version) => format!("{} ({version})", result_text(cell)),
-        None => result_text(cell),
-    }
-}
-
-/// Formats the result of a cell with its number of runs. If the results differ, the passed runs are counted.
-fn result_text(cell: &Cell) -> String {
+/// Names the worst result, and how many of the runs had it.
+fn cell_text(cell: &Cell) -> String {
     let runs = cell.runs;
-    match cell.result() {
-        Some(TestResult::Pass) => format!("pass {runs}/{runs}"),
-        Some(TestResult::Fail) => format!("**fail** {runs}/{runs}"),
-        Some(TestResult::Inconclusive) => format!("inconclusive {runs}/{runs}"),
-        None => format!("pass {}/{runs}", cell.passed),
+    match Record::of(cell) {
+        Record::Passes => format!("passes {runs}/{runs}"),
+        Record::FailsSometimes | Record::FailsAlways => format!("**fails {}/{runs}**", cell.failed),
+        Record::Inconclusive => format!("inconclusive {}/{runs}", cell.inconclusive),
     }
 }
 

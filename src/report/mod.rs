@@ -42,7 +42,7 @@ pub(crate) use audit::AuditReport;
 pub use audit::{AuditView, audit_json, audit_text};
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub(crate) use bindings::step_bindings;
-pub(crate) use catalogue::catalogue_with_releases;
+
 pub use catalogue::{catalogue, drills_text};
 pub(crate) use catalogue::{describe_definitions, drill_json, drills_on_terminal, groups_text};
 pub use cluster::{align_lines, cluster_lines, workload_lines};

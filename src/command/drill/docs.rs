@@ -7,12 +7,12 @@ use std::path::Path;
 use clap::builder::{Resettable, StyledStr};
 use clap::{Arg, Args as _, Command, CommandFactory as _};
 
-use super::matrix_files::read_table_with_details;
+use super::matrix_files::read_table;
 use crate::cli::{Cli, Connect, Docs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{
-    SCHEMAS, audit_reference, catalogue_with_releases, findings_reference, guarantees_reference,
+    SCHEMAS, audit_reference, catalogue, findings_reference, guarantees_reference,
     scenario_reference, schema, step_bindings,
 };
 use crate::scenario::{Catalog, describe_steps};
@@ -20,8 +20,7 @@ use crate::ui;
 
 pub(crate) fn run(options: &Docs) -> Outcome {
     let record = options.root.join("scenarios/track-record.json");
-    let (table, details) = read_table_with_details(&record)?;
-    let catalog = catalogue_with_releases(Catalog::built_in()?.all(), &table, &details);
+    let catalog = catalogue(Catalog::built_in()?.all(), &read_table(&record)?);
     let sections = [
         ("scenarios/README.md", "catalog", catalog),
         (
