@@ -463,30 +463,11 @@ async fn regions_guide_works() {
     assert!(all.as_u64() >= Some(expected + 10), "{all}");
 }
 
-/// Splits the README into the part with the core drills, and the part that needs a production system.
-fn readme_parts() -> [String; 2] {
-    let readme = read("README.md");
-    let parts: [&str; 2] = readme.split_once("For [your own system]").unwrap().into();
-    parts.map(str::to_owned)
-}
-
-#[test]
-#[ignore = "slow"]
-fn readme_runs_the_core_drills() {
-    let [core_drills, _] = readme_parts();
-    assert_eq!(
-        Vec::from_iter(commands(&core_drills)),
-        ["lifeboat drill run"]
-    );
-    User::new().follow(&core_drills);
-}
-
 #[test]
 fn readme_and_salvage_guide_work() {
     let user = User::new();
     user.start_production_on("2.15.1");
-    let [_, own_system] = readme_parts();
-    user.follow(&own_system);
+    user.follow(&read("README.md"));
     for (role, node) in [("follower", "n1"), ("leader", "n2")] {
         let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
         user.follow_command(&format!("{kill} --name production"));

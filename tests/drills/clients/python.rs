@@ -65,10 +65,9 @@ fn example_service_has_the_expected_results(#[case] arguments: &str) {
 #[test]
 fn manual_shows_the_test_of_the_example() {
     let test = fs::read_to_string(root().join("examples/billing/python/test_shop.py")).unwrap();
-    assert_eq!(
-        shown_code("docs/embed/service.md", &["import "]).trim(),
-        test.trim()
-    );
+    for page in ["README.md", "docs/embed/service.md"] {
+        assert_eq!(shown_code(page, &["import "]).trim(), test.trim(), "{page}");
+    }
 }
 
 mod needs_containers {
@@ -87,9 +86,9 @@ mod needs_containers {
 }
 
 #[test]
-fn test_of_the_readme_needs_no_test_runner() {
+fn first_test_of_the_manual_needs_no_test_runner() {
     let project = Project::new();
-    let test = shown_code("README.md", &["import "]);
+    let test = shown_code("docs/embed/python.md", &["import lifeboat_nats, nats"]);
     let script =
         format!("{test}\nimport asyncio\nasyncio.run(test_orders_survive_a_lost_disk())\n");
     output_of(python(&project).args(["-c", &script]), 0);
@@ -101,7 +100,7 @@ fn test_of_the_readme_needs_no_test_runner() {
 fn tests_of_the_manual_pass() {
     let project = Project::new();
     let tests = shown_code("docs/embed/python.md", &["import ", "async def "]);
-    assert!(tests.contains(&shown_code("README.md", &["import "])));
+
     fs::write(project.path("test_recovery.py"), &tests).unwrap();
     let output = output_of(
         &mut pytest(&project, "-p lifeboat_nats.pytest_plugin test_recovery.py"),
