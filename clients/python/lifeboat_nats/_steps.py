@@ -760,8 +760,9 @@ class Steps(ABC):
         """Slow down or stall the disk of a running server, until `repair_disk` or until
         it is paused or stopped.
 
-        The disk is synced first, and then every write waits for it, as if the page
-        cache was full. So a write costs at least 4KiB, and `power_off` loses nothing.
+        Each write of the server then goes straight to the disk, and counts as at least
+        4KiB: at 400KiB per second, the server makes at most 100 writes a second. A
+        `power_off` during that time loses nothing.
 
         Returns the node by its name.
 

@@ -299,7 +299,7 @@ const NO_MANIFEST: &str = "lifeboat.json is missing, so the backup can't be prov
 
 /// The `nats` CLI creates an empty `backup.json` for a stream with memory storage, which it does not back up.
 const EMPTY_METADATA: &str = "it is empty: the backup was interrupted, or the stream has memory storage, \
-which `nats account backup` does not save";
+which `nats backup account` does not save";
 
 #[cfg(test)]
 mod tests {
