@@ -27,7 +27,7 @@ pub(crate) fn republish_notes(summary: &RepublishSummary) -> Vec<String> {
     }));
     if summary.published > 0 {
         notes.push(String::from(
-            "consumers and subscribers receive the published messages as new ones",
+            "consumers and subscribers receive the published messages as new ones; audits report the loss of their earlier sequences until you run `lifeboat accept`",
         ));
     }
     notes

@@ -144,12 +144,12 @@ impl<'a> Draft<'a> {
         let text = match names.len() {
             0 => return None,
             1 => [
-                "Record that the loss in",
-                " was intended. That deletes nothing.",
+                "Accept the difference between",
+                " and its backup, so that audits no longer report it. That deletes nothing.",
             ],
             _ => [
-                "Record that the losses in",
-                " were intended. That deletes nothing. Leave out the names that need a repair.",
+                "Accept the differences between",
+                " and their backups, so that audits no longer report them. That deletes nothing. Leave out the names that need a repair.",
             ],
         };
         let mut words = self.commands.shared_words();

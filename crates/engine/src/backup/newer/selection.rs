@@ -58,6 +58,8 @@ pub(super) struct Selection {
     pub(super) outdated: u64,
     /// Sources copy them again.
     pub(super) sourced: u64,
+    /// Whether `republish` has added some, which the backup can have at other sequences.
+    has_republished: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -151,7 +153,7 @@ impl Selection {
             read.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             selection
         })?;
-        if selection.has_begun_again(end) {
+        if selection.has_republished || selection.has_begun_again(end) {
             selection.remove_known(backup, replaced, rules)?;
         }
         Ok(selection)
@@ -172,6 +174,7 @@ impl Selection {
         let mut selection = Self::default();
         replaced.for_each(|message| {
             let is_sourced = rules.has_sources && message.header(SOURCE_HEADER).is_some();
+            selection.has_republished |= original_time_ns(message) != message.time_ns;
             match classifier.classify(Stamp::of(message)) {
                 Origin::Common => drop(selection.common.insert(message.sequence)),
                 Origin::Removed => selection.outdated += 1,
