@@ -118,6 +118,12 @@ impl Source {
         Ok(source)
     }
 
+    /// Returns the ack floor that the point of a single stream has recorded for a consumer.
+    pub(super) fn recorded_floor(&self, consumer: &str) -> Option<u64> {
+        let stream = self.exported.as_ref()?.export.streams.values().next()?;
+        stream.content.ack_floor(consumer)
+    }
+
     /// Prints which moment each stream gets: as a part of the result of a dry run, or else before the restore.
     pub(super) fn announce(&self, is_result: bool) -> Result<(), Failure> {
         match &self.exported {

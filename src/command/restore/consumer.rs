@@ -53,6 +53,7 @@ async fn plan(arguments: &RestoreConsumer) -> Result<(Connection, ConsumerPlan),
         name: &arguments.name,
         if_exists: if_exists_of(&arguments.if_exists),
         next_sequence: arguments.sequence,
+        recorded_floor: source.recorded_floor(&arguments.name),
     };
     let plan = ConsumerPlan::new(&connection, request).await?;
     Ok((connection, plan))

@@ -7,21 +7,48 @@ use crate::audit::facts::StreamFacts;
 use crate::audit::finding::Severity;
 use crate::audit::reader::Reader;
 use crate::jetstream::{ConsumerInfo, StreamInfo};
+use lifeboat_archive::model::continuity::Sighting;
 
 impl Pair<'_> {
-    /// Positions are compared only in a stream that has `continued` its backups.
+    /// Positions are compared only in a stream that has `continued` its backups. The consumers in a backup of an outage are not
+    /// those of the restored stream.
     pub(super) async fn compare_consumers(
+        self,
+        pairs: &[Self],
+        stream: &StreamFacts,
+        sighting: &Sighting,
+        continued: Option<&StreamInfo>,
+    ) -> Vec<Absence> {
+        let mut absences = self.find_differences(pairs, stream, continued).await;
+        if !absences.is_empty() {
+            let valid = Vec::from_iter(pairs.iter().copied().filter(|pair| {
+                !self.is_of_outage(pair.backup, &pair.baseline.sighting(), sighting)
+            }));
+            if valid.len() < pairs.len() {
+                absences = self.find_differences(&valid, stream, continued).await;
+            }
+        }
+        absences
+    }
+
+    async fn find_differences(
         self,
         pairs: &[Self],
         stream: &StreamFacts,
         continued: Option<&StreamInfo>,
     ) -> Vec<Absence> {
+        // A backup from between the loss of a position and its restore has the wrong one.
+        let consumers = stream.consumers.iter().filter(|consumer| {
+            !pairs
+                .iter()
+                .any(|pair| pair.baseline.holdings().is_restored(consumer))
+        });
         let find = |consumer| {
             pairs
                 .iter()
-                .find_map(|one| one.find_lost_position(consumer, continued?))
+                .find_map(|pair| pair.find_lost_position(consumer, continued?))
         };
-        let mut absences = Vec::from_iter(stream.consumers.iter().filter_map(find));
+        let mut absences = Vec::from_iter(consumers.filter_map(find));
         absences.extend(self.find_lost_consumers(pairs, stream).await);
         absences
     }

@@ -124,9 +124,8 @@ impl<'a> Pair<'a> {
         } else {
             let pairs: Vec<_> = outcomes.iter().map(|outcome| outcome.pair).collect();
             let continued = Some(info).filter(|_| !newest.has_other_history());
-            result
-                .absences
-                .extend(self.compare_consumers(&pairs, stream, continued).await);
+            let absences = self.compare_consumers(&pairs, stream, &inquiry.stream, continued);
+            result.absences.extend(absences.await);
         }
     }
 

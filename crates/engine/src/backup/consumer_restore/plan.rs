@@ -29,6 +29,8 @@ pub struct ConsumerRequest<'a> {
     pub if_exists: IfExists,
     /// The first sequence to deliver, in place of the saved position.
     pub next_sequence: Option<u64>,
+    /// The ack floor that a restore point has kept. The saved consumer is beyond it if it was created again and has skipped messages.
+    pub recorded_floor: Option<u64>,
 }
 
 #[doc(hidden)]
@@ -163,8 +165,12 @@ impl ConsumerPlan {
     fn decide(saved: &Consumer, target: &Target, request: ConsumerRequest<'_>) -> Self {
         let settings = target.stream.settings();
 
-        let next_sequence = (!settings.is_work_queue())
-            .then(|| request.next_sequence.unwrap_or(saved.next_sequence()));
+        let recorded_next = request
+            .recorded_floor
+            .map_or(u64::MAX, |floor| floor.saturating_add(1));
+        let saved_next = saved.next_sequence().min(recorded_next);
+        let next_sequence =
+            (!settings.is_work_queue()).then(|| request.next_sequence.unwrap_or(saved_next));
         let placement = Placement::new(&saved.config, next_sequence, target.can_move);
         let existing = target.consumer.as_ref().map(|consumer| {
             let next = consumer.ack_floor.stream.saturating_add(1);

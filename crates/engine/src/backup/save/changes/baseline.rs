@@ -135,6 +135,12 @@ impl Baseline {
         created_ns.is_some_and(|own| now_ns.abs_diff(own.into()) < age.as_nanos())
     }
 
+    /// Returns the ack floor of a consumer. If that has started again, a restore point keeps the one from before.
+    #[doc(hidden)]
+    pub fn ack_floor(&self, consumer: &str) -> Option<u64> {
+        self.holdings.ack_floor(consumer)
+    }
+
     pub(crate) fn holdings(&self) -> &Holdings {
         &self.holdings
     }

@@ -226,6 +226,17 @@ impl Holdings {
         continuity::find_lost_position(saved, current, &counts_of(stream)).map(|_| floor)
     }
 
+    /// Whether a consumer was created again to continue at its saved position, as `restore consumer` does before nats-server 2.14.
+    pub(crate) fn is_restored(&self, now: &ConsumerInfo) -> bool {
+        let start = now.config.get("opt_start_seq").and_then(Value::as_u64);
+        self.position(&now.name)
+            .is_some_and(|(acks, floor, _)| acks > 0 && start == floor.checked_add(1))
+    }
+
+    pub(super) fn ack_floor(&self, consumer: &str) -> Option<u64> {
+        self.position(consumer).map(|(_, floor, _)| floor)
+    }
+
     fn position(&self, name: &str) -> Option<Position> {
         (self.positions.get(name))
             .or_else(|| self.positions.get(&concealed(name)))
