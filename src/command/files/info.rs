@@ -30,10 +30,10 @@ pub(crate) async fn run(options: Info) -> Outcome {
         return show_repository(&options).await;
     } else if is_system_backup(&options.backup) {
         return show_system(&options).await;
-    } else if AccountFiles::is_account(&options.backup) {
-        return show_account(&options).await;
     } else if !backups.is_empty() {
         return show_collection(&options, backups).await;
+    } else if AccountFiles::is_account(&options.backup) {
+        return show_account(&options).await;
     }
     let keys = read_store_keys(&options.keys, None)?;
     let backup = options.backup.clone();

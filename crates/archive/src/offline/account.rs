@@ -198,6 +198,10 @@ pub struct AccountFiles {
     pub unexpected: Vec<String>,
 }
 
+/// What stands between the stream and the time in the name of the directory with a replaced stream.
+#[doc(hidden)]
+pub const REPLACED_INFIX: &str = "-replaced-";
+
 impl AccountFiles {
     /// Whether a directory contains backups of streams, and is not itself the backup of a stream.
     pub fn is_account(path: &Path) -> bool {
@@ -264,7 +268,7 @@ pub(super) fn check_no_collection(path: &Path) -> Result<()> {
 /// Lists the backups of accounts and systems in a directory that is no backup itself, such as one for each night.
 #[doc(hidden)]
 pub fn backups_inside(path: &Path) -> Vec<PathBuf> {
-    if files::has_stream(path) || AccountFiles::is_account(path) {
+    if files::has_stream(path) || (AccountFiles::is_account(path) && !has_only_replaced(path)) {
         return Vec::new();
     }
     let entries = files::list(path).unwrap_or_default().into_iter();
@@ -275,6 +279,14 @@ pub fn backups_inside(path: &Path) -> Vec<PathBuf> {
         .collect();
     backups.sort_unstable();
     backups
+}
+
+/// A restore saves the stream that it replaces beside its backup, which does not make that directory an account.
+fn has_only_replaced(path: &Path) -> bool {
+    let names = list_directory(path).unwrap_or_default().0;
+    let has_metadata = |name: &&String| BackupLayout::at(path.join(name)).metadata().is_file();
+    let mut streams = names.iter().filter(has_metadata);
+    !path.join(ACCOUNT_FILE).exists() && streams.all(|name| name.contains(REPLACED_INFIX))
 }
 
 /// Names the last backups first, because with dates as names they are the newest.

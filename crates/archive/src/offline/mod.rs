@@ -39,7 +39,9 @@ mod verify;
 mod verify_account;
 
 pub use abandoned::{lock_directory, remove_abandoned};
-pub use account::{AccountCounts, AccountFiles, AccountRecord, StreamRecord, backups_inside};
+pub use account::{
+    AccountCounts, AccountFiles, AccountRecord, REPLACED_INFIX, StreamRecord, backups_inside,
+};
 pub use account_streams::{AccountStreams, open_streams};
 pub use assessment::{assess, assess_scan};
 pub use backup_files::{BackupFiles, Metadata};

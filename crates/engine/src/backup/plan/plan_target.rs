@@ -10,7 +10,7 @@ use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
 use crate::backup::restore_marker::{MarkerOwner, find_owner, has_marker};
-use crate::backup::subject_guard::{placeholder_of, withdrawn_subjects};
+use crate::backup::subject_guard::{placeholder_of, saved_directories, withdrawn_subjects};
 use crate::jetstream::{RequestError, StreamInfo, UNSTARTED_STREAM};
 
 /// The metadata key for the API level that the settings of a stream require (ADR-44).
@@ -66,7 +66,7 @@ impl RestorePlan {
             });
         }
         if listing.reserved.contains(&self.stream) {
-            self.obstacles.push(String::from(UNSTARTED_STREAM));
+            self.check_reserved_name(target, if_exists);
         }
         self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
         if self.has_placeholder && target.stream(&self.stream).is_none() {
@@ -116,6 +116,19 @@ impl RestorePlan {
             IfExists::Replace => Action::Replace,
         };
         Ok(())
+    }
+
+    /// A killed replacement can leave the name of its upload reserved. Its placeholder has kept clients from publishing since the
+    /// old stream was saved, so no files under that name have a message that the saved stream or the backup lacks.
+    fn check_reserved_name(&mut self, target: &TargetAccount, if_exists: IfExists) {
+        let placeholder = target.stream(&placeholder_of(&self.stream));
+        let saved = placeholder.map(|info| saved_directories(&info.config));
+        let is_saved = saved.is_some_and(|paths| paths.last().is_some_and(|path| path.is_dir()));
+        if is_saved && if_exists == IfExists::Replace {
+            self.frees_name = true;
+        } else {
+            self.obstacles.push(String::from(UNSTARTED_STREAM));
+        }
     }
 
     /// Keeps the existing stream, and reports what that lacks of the backup.

@@ -24,6 +24,8 @@ pub struct RestorePlan {
     pub existing: Option<ExistingStream>,
     /// Whether a killed restore left a placeholder that has the subjects.
     pub(crate) has_placeholder: bool,
+    /// Whether the upload of a killed replacement still reserves the name.
+    pub(crate) frees_name: bool,
     /// What is kept of the existing stream.
     pub(crate) newer: NewerPlan,
     /// Whether the limit of consumers is lifted during the restore.
@@ -128,6 +130,7 @@ impl RestorePlan {
             action: Action::Create,
             existing: None,
             has_placeholder: false,
+            frees_name: false,
             newer: NewerPlan::default(),
             lifts_consumer_limit: false,
             delays_first_sequence: false,

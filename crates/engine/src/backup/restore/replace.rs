@@ -18,6 +18,7 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
+use lifeboat_archive::offline::REPLACED_INFIX;
 use lifeboat_archive::offline::{
     AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
 };
@@ -281,7 +282,7 @@ fn is_recorded_account(directory: &Path) -> bool {
 pub(crate) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
     let format = format_description!("[year][month][day]-[hour][minute][second]");
     let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
-    let name = format!("{stream}-replaced-{now}");
+    let name = format!("{stream}{REPLACED_INFIX}{now}");
     let neighbor = match backup.parent() {
         Some(account) if is_recorded_account(account) => account,
         Some(_) | None => backup,

@@ -189,6 +189,9 @@ async fn execute(job: &RestoreJob<'_>) -> Result<Execution> {
                 job.take_turn().await?;
                 delete_leftover(connection, &plan.stream).await?;
             }
+            if plan.frees_name {
+                free_name(connection, &plan.stream).await?;
+            }
             job.upload(source, guard).await
         }
     };
@@ -202,6 +205,19 @@ async fn execute(job: &RestoreJob<'_>) -> Result<Execution> {
         replaced_backup: None,
         changed_plan: merged.map(|merged| merged.plan),
     })
+}
+
+/// Deletes the name that an aborted upload has reserved, unless a stream has it by now.
+async fn free_name(connection: &Connection, stream: &str) -> Result<()> {
+    match connection.leader_info(stream).await {
+        Err(error) if error.is_stream_not_found() => {
+            delete_stream(connection, stream, DELETE_TIMEOUT).await
+        }
+        Err(error) => Err(BackupError::request(format!(
+            "reading the state of stream {stream}"
+        ))(error)),
+        Ok(_) => Err(BackupError::StreamExists(stream.to_owned())),
+    }
 }
 
 /// Deletes the empty stream that a killed restore left.
