@@ -512,6 +512,9 @@ cases! {
     incident_stays_open_until_its_messages_return,
     restored_consumer_closes_its_incident,
     #[ignore = "slow"]
+    restored_position_is_not_undone_by_a_later_backup,
+    consumer_in_the_backup_of_an_outage_is_no_loss,
+    #[ignore = "slow"]
     acceptance_covers_one_loss_in_every_place,
     acceptance_hides_no_larger_loss_before_the_next_point,
     accepted_position_stays_accepted_in_later_points,

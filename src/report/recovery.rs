@@ -58,6 +58,11 @@ impl StreamRecovery {
                     "any messages that had reached only the lost servers",
                 ));
             }
+            Some(_) | None if self.remedy >= Remedy::Republished => {
+                losses.push(String::from(
+                    "any messages from just before the failure that no backup or disk had",
+                ));
+            }
             Some(_) | None => {}
         }
         if self.is_incomplete {

@@ -95,7 +95,7 @@ impl Recovery<'_> {
                 Progress::Changed if is_new => self.fruitless_plans = 0,
                 Progress::Changed | Progress::Failed => self.count_fruitless_plan()?,
                 Progress::Waiting if self.last_change.elapsed() < PATIENCE => {}
-                Progress::Waiting | Progress::Undecided => return Self::give_up(&triage),
+                Progress::Waiting | Progress::Undecided => return self.give_up(&triage),
             }
             self.operator.pause(TRIAGE_PAUSE).await?;
         }
@@ -160,12 +160,14 @@ impl Recovery<'_> {
         Ok(Exit::Done)
     }
 
-    fn give_up(triage: &Triage) -> Outcome {
+    fn give_up(&self, triage: &Triage) -> Outcome {
         ui::print(&format!("\n{}", triage_text(triage)))?;
-        Err(Failure::new(
-            Exit::Inconclusive,
-            "the recovery is not finished, because it needs time or your decision",
-        ))
+        let decision = match self.operator.is_present {
+            true => "your decision",
+            false => "a decision at a terminal",
+        };
+        let text = format!("the recovery is not finished, because it needs time or {decision}");
+        Err(Failure::new(Exit::Inconclusive, text))
     }
 
     #[expect(

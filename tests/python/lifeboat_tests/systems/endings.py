@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from lifeboat_tests.advice.fixtures import consume
+from lifeboat_tests.advice.fixtures import add_worker, consume, shop_servers, start
 from lifeboat_tests.systems.fixtures import fill
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
@@ -121,6 +121,45 @@ async def restored_consumer_closes_its_incident(path: Path) -> None:
         assert await place.losses() == []
 
 
+async def restored_position_is_not_undone_by_a_later_backup(path: Path) -> None:
+    """Before 2.14, the restore creates the consumer again."""
+    for is_repository in (False, True):
+        async with shop_servers(path / str(is_repository), "2.12.8") as servers:
+            payloads = (await fill(servers, has_copies=False))["shop", "ORDERS"]
+            shop, place = await servers.login("shop"), Place(servers, is_repository)
+            await consume(shop, "ORDERS", 3)
+            await place.back_up()
+            await shop.api("CONSUMER.DELETE.ORDERS.worker")
+            await add_worker(shop, "ORDERS", deliver_policy="new")
+            await shop.publish("ORDERS", 2)
+            await consume(shop, "ORDERS", 2)
+            await place.back_up()
+            assert await place.losses() == ["position-gone"]
+
+            source = "shop/ORDERS --repo r" if is_repository else "b/1/shop/ORDERS"
+            restore = f"restore consumer {source} worker --if-exists replace"
+            await servers.expect(0, f"{restore} --context shop")
+            assert await place.losses() == []
+            assert await consume(shop, "ORDERS", 2) == payloads[3:5]
+
+
+async def consumer_in_the_backup_of_an_outage_is_no_loss(path: Path) -> None:
+    async def create_queue(jobs: int, done: int) -> None:
+        await shop.create("ORDERS", retention="workqueue")
+        await add_worker(shop, "ORDERS")
+        await shop.publish("ORDERS", jobs)
+        await consume(shop, "ORDERS", done)
+        await place.back_up()
+
+    async with shop_servers(path, "2.15.1") as servers:
+        shop, place = await start(servers), Place(servers, is_repository=False)
+        await create_queue(jobs=10, done=2)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await create_queue(jobs=14, done=4)
+        await place.restore("--keep-newer")
+        assert await place.losses() == []
+
+
 async def acceptance_covers_one_loss_in_every_place(path: Path) -> None:
     for is_repository in (False, True):
         for has_later_backup in (False, True):
@@ -181,7 +220,10 @@ async def logins_names_and_places_work_in_every_command(path: Path) -> None:
         await Place(servers, is_repository=False).back_up()
 
         await servers.expect(0, "info r", "2 accounts; 40 messages")
-        (night,) = (await servers.expect(0, "info b --json")).json["backups"]
+        await Place(servers, is_repository=False).restore("--keep-newer")
+        restore = "restore stream b/1/shop/ORDERS --if-exists replace --context shop"
+        await servers.expect(0, restore)
+        night, *_ = (await servers.expect(0, "info b --json")).json["backups"]
         assert (night["streams"], night["messages"]) == (2, 40)
         lines = (await servers.expect(0, "cat shop/ORDERS --repo r")).stdout
         assert [json.loads(line)["payload"] for line in lines.splitlines()] == payloads

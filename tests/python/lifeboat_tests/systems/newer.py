@@ -157,13 +157,21 @@ async def limits_evict_the_oldest_or_refuse_the_restore(path: Path) -> None:
                 assert await shop.read("ORDERS") == saved + newer
 
 
+async def abort_upload(shop: Plain, backup: Path) -> None:
+    """Begins a restore and sends no chunk, unless the killed one got that far."""
+    request = json.loads((backup / "backup.json").read_text())
+    request["config"]["subjects"] = ["unused"]
+    subject = "$JS.API.STREAM.RESTORE.ORDERS"
+    await shop.client.request(subject, json.dumps(request).encode(), 30)
+
+
 async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1], nodes=3) as servers:
         shop = await start(servers)
         await shop.create("ORDERS", num_replicas=3)
         payloads = await shop.publish("ORDERS", 4)
         await servers.expect(0, f"backup stream ORDERS b {SHOP}")
-        # The first kill leaves no stream, and the second an unfinished one.
+        # The first kill leaves only a reserved name, and the second an unfinished stream.
         for advisory in ("DELETED", "RESTORE_COMPLETE"):
             await shop.api("STREAM.DELETE.ORDERS")
             await shop.create("ORDERS", num_replicas=3)
@@ -174,6 +182,9 @@ async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
             await events.next_msg(60)
             restore.kill()
             await restore.wait()
+
+            if advisory == "DELETED":
+                await abort_upload(shop, path / "b")
 
             await until(lambda: servers.expect(0, KEEP))
             assert await shop.read("ORDERS") == payloads + newer
@@ -200,6 +211,9 @@ async def republished_messages_are_added_once(path: Path) -> None:
             texts = [base64.b64decode(block).decode() for block in headers]
             numbers = [int(text.split("Number: ")[1].split()[0]) for text in texts]
             assert numbers == [3, 23, *(n for n in range(30) if n % 20 != 3)]
+
+            await servers.expect(0, KEEP, "kept 1 newer message")
+            assert len(await stored(shop, "ORDERS")) == 41
 
 
 async def republished_value_replaces_no_newer_one(path: Path) -> None:

@@ -152,6 +152,11 @@ async def dropped_messages_are_reported_until_dismissed(path: Path) -> None:
 
 
 async def recreated_stream_is_a_choice_and_both_answers_end(path: Path) -> None:
+    for kind in ("repair", "accept"):
+        await answer_about_recreated_stream(path / kind, kind)
+
+
+async def answer_about_recreated_stream(path: Path, kind: str) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         before = await fill(servers, has_copies=False)
         backup = f"lifeboat backup system --repo r {servers.logins()}"
@@ -159,16 +164,18 @@ async def recreated_stream_is_a_choice_and_both_answers_end(path: Path) -> None:
         shop = await servers.login("shop")
         await shop.api("STREAM.DELETE.ORDERS")
         await shop.create("ORDERS")
-        before["shop", "ORDERS"] += await shop.publish("ORDERS", 1)
+        newer = await shop.publish("ORDERS", 1)
         await servers.run(backup)
         result = await wait_triage(servers, "--repo r --context shop", 11)
         assert actions_of(result) == ["decide", "triage-again"]
         decision = result["steps"][0]
         (await servers.run(decision["command"])).expect(0, "ORDERS")
-        repair, acceptance = decision["answers"]
-        for step in acceptance["steps"] + repair["steps"]:
+        (answer,) = (each for each in decision["answers"] if each["kind"] == kind)
+        for step in answer["steps"]:
             (await servers.run(step["command"] or "true")).expect(0)
-        assert await read_all(servers) == before
+        earlier = before["shop", "ORDERS"] if kind == "repair" else []
+        assert await shop.read("ORDERS") == earlier + newer
+        await wait_triage(servers, "--repo r --context shop", 0)
 
 
 async def late_backup_does_not_undo_a_restore(path: Path) -> None:
