@@ -35,6 +35,22 @@ def has_lost(name: str, before: State, after: State | None) -> bool:
 
 
 @dataclass
+class Loss:
+    point_before: int
+    stream: str
+    before: State
+    after: State | None
+
+    def is_undone(self, now: State | None) -> bool:
+        """The consumers are back, and so are messages if any were lost."""
+        if now is None or not self.before.backlogs.keys() <= now.backlogs.keys():
+            return False
+        if self.stream in UNLIMITED:
+            return self.before.payloads <= now.payloads
+        return self.after is not None or bool(self.before.payloads & now.payloads)
+
+
+@dataclass
 class Point:
     number: int
     # A mirror can change while it is saved.
@@ -48,8 +64,8 @@ class Properties:
     events: Events
     wrong_clock: str
     points: list[Point] = field(default_factory=list)
-    # The points before a loss, which no prune may remove.
-    last_good: set[int] = field(default_factory=set)
+    # No prune may remove the point before one of these.
+    losses: list[Loss] = field(default_factory=list)
     compared: int = 0
 
     def restore(self, source: str, *refusals: int) -> tuple[Json, States] | None:
@@ -70,9 +86,15 @@ class Properties:
         now = datetime.now(timezone.utc).isoformat().replace("+00:00", "Z")
         point = Point(result.output["point"]["number"], before, system.read(OWN), now)
         self.events.log[-1] += f" {point.number}" + ", clock behind" * is_behind
+        self.losses = [
+            loss
+            for loss in self.losses
+            if not loss.is_undone(point.after.get(loss.stream))
+        ]
         for name, state in self.points[-1].before.items() if self.points else ():
-            if has_lost(name, state, point.after.get(name)):
-                self.last_good.add(self.points[-1].number)
+            after = point.after.get(name)
+            if has_lost(name, state, after):
+                self.losses.append(Loss(self.points[-1].number, name, state, after))
         new = [i for i in result.output["incidents"] if i["point"] == point.number]
         self.points.append(point)
         has_disaster, self.events.has_disaster = self.events.has_disaster, False
@@ -93,7 +115,8 @@ class Properties:
         self.events.log[-1] += f" to {keep}"
         self.events.system.call(f"repo prune --repo repo --keep {keep}")
         removed = before - self.listed()
-        require(not removed & self.last_good, f"last-good: pruned {removed}")
+        last_good = {loss.point_before for loss in self.losses}
+        require(not removed & last_good, f"last-good: pruned {removed}")
         require(not removed or keep == "0s", f"young: pruned {removed}")
 
     def check_point(self) -> None:
