@@ -53,11 +53,13 @@ async def damaged_replica_is_moved_aside(path: Path, version: str) -> None:
         payloads = await shop.publish("ORDERS", 5)
         await until(lambda: servers.expect(0, TRIAGE))
         await break_store(servers)
-        advice = "stop n3, move shop/streams/ORDERS aside"
+        advice = "move the files of ORDERS aside"
         plan = await until(lambda: servers.expect(11, TRIAGE, advice))
         assert "restart-node" not in plan.stdout, plan
-        await asyncio.to_thread(servers.processes["n3"].stop)
-        (path / "n3" / STREAM).rename(path / "aside")
+        stop, move, *_ = plan.json["steps"][0]["answers"][0]["steps"]
+        await asyncio.to_thread(servers.processes[stop["node"]].stop)
+        (await servers.run(move["command"])).expect(0)
+        assert not (path / "n3" / STREAM).exists()
         servers.start_node("n3")
         await until(lambda: servers.expect(0, TRIAGE))
         assert await (await servers.login("shop")).read("ORDERS") == payloads
