@@ -63,9 +63,10 @@ impl RecoverySearch<'_> {
         let previous = self.state.baselines.get(&incident.stream);
         let had_consumers =
             previous.is_some_and(|previous| previous.has_any_consumer(&incident.lost_consumers));
-        // Most points only continue their streams, and need no request.
+        // Most points only continue their streams, and need no request. But a restored stream can continue an empty one.
+        let was_empty = previous.is_some_and(|previous| previous.live().is_empty());
         let has_changed = match incident.has_lost_messages() {
-            true => change.continuity != Continuity::Continued,
+            true => was_empty || change.continuity != Continuity::Continued,
             false => !had_consumers && change.baseline.has_any_consumer(&incident.lost_consumers),
         };
         if !has_changed {
