@@ -225,7 +225,7 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
         assert not any(step["command"] for step in result.json["steps"])
         await servers.expect(10, "audit --sys-context sys", "shop: its JWT has expired")
         dismissed = f"{TRIAGE} --backups b --dismiss 'shop/*' --dismiss 'billing/*'"
-        (await servers.run(dismissed)).expect(0, "account shop is dismissed")
+        (await servers.run(dismissed)).expect(0, "account shop is accepted as deleted")
 
 
 async def single_server_gets_its_jwts_back(path: Path) -> None:

@@ -322,7 +322,7 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
         await shop.create(name)
         await shop.publish(name, 10)
         commands = [f"{one} {await dismissal(one)}" for one in commands]
-        await servers.expect(0, commands[0], "all of its backups are dismissed")
+        await servers.expect(0, commands[0], "--accept hides all of its backups")
         await back_up(servers, "b/2")
         for command in commands:
             await servers.expect(0, command)
