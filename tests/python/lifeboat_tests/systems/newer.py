@@ -158,11 +158,12 @@ async def limits_evict_the_oldest_or_refuse_the_restore(path: Path) -> None:
 
 
 async def abort_upload(shop: Plain, backup: Path) -> None:
-    """Begins a restore and sends no chunk, unless the killed one got that far."""
+    """Begins a restore and sends no chunk. The killed one can have got further."""
+    await shop.api("STREAM.DELETE.ORDERS")
     request = json.loads((backup / "backup.json").read_text())
-    request["config"]["subjects"] = ["unused"]
-    subject = "$JS.API.STREAM.RESTORE.ORDERS"
-    await shop.client.request(subject, json.dumps(request).encode(), 30)
+    # Followers would create an empty stream after a while.
+    request["config"] |= {"subjects": ["unused"], "num_replicas": 1}
+    assert (await shop.api("STREAM.RESTORE.ORDERS", request))["deliver_subject"]
 
 
 async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
@@ -184,7 +185,7 @@ async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
             await restore.wait()
 
             if advisory == "DELETED":
-                await abort_upload(shop, path / "b")
+                await until(lambda: abort_upload(shop, path / "b"))
 
             await until(lambda: servers.expect(0, KEEP))
             assert await shop.read("ORDERS") == payloads + newer
