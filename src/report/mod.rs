@@ -92,7 +92,7 @@ pub(crate) use system::{
 };
 pub use text::summary;
 pub(crate) use text::summary_with_skipped;
-pub(crate) use triage::{brief_triage_text, situation_text, step_text, triage_text};
+pub(crate) use triage::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 
 use lifeboat_drill::summary::{align_right, text_table};

@@ -9,10 +9,15 @@ const MAX_LINES: usize = 6;
 const MAX_NAMES: usize = 5;
 
 pub(crate) fn triage_text(triage: &Triage) -> String {
-    match &step_lines(&triage.steps)[..] {
-        [] => situation_text(triage),
-        steps => format!("{}\n\n{}", situation_text(triage), steps.join("\n")),
+    if triage.steps.is_empty() {
+        return situation_text(triage);
     }
+    format!("{}\n\n{}", situation_text(triage), steps_text(triage))
+}
+
+/// Formats the steps of a triage, with their answers.
+pub(crate) fn steps_text(triage: &Triage) -> String {
+    step_lines(&triage.steps).join("\n")
 }
 
 /// Formats a triage without its steps.

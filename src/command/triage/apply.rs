@@ -13,7 +13,7 @@ use crate::cli::Triage as Arguments;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::recovery::recovery_text;
-use crate::report::{brief_triage_text, situation_text, step_text, triage_text};
+use crate::report::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 use crate::ui;
 use lifeboat_engine::triage::{Action, AnswerKind, Invocation, Step, Task, Triage, Verdict};
 
@@ -95,7 +95,9 @@ impl Recovery<'_> {
                 Progress::Changed if is_new => self.fruitless_plans = 0,
                 Progress::Changed | Progress::Failed => self.count_fruitless_plan()?,
                 Progress::Waiting if self.last_change.elapsed() < PATIENCE => {}
-                Progress::Waiting | Progress::Undecided => return self.give_up(&triage),
+                // The counts can have changed since the situation was shown.
+                Progress::Waiting => return self.give_up(&triage_text(&triage)),
+                Progress::Undecided => return self.give_up(&steps_text(&triage)),
             }
             self.operator.pause(TRIAGE_PAUSE).await?;
         }
@@ -160,8 +162,8 @@ impl Recovery<'_> {
         Ok(Exit::Done)
     }
 
-    fn give_up(&self, triage: &Triage) -> Outcome {
-        ui::print(&format!("\n{}", triage_text(triage)))?;
+    fn give_up(&self, remaining_work: &str) -> Outcome {
+        ui::print(&format!("\n{remaining_work}"))?;
         let decision = match self.operator.is_present {
             true => "your decision",
             false => "a decision at a terminal",

@@ -40,7 +40,7 @@ pub(super) struct Journal {
     /// server with that name can have been repaired since.
     #[serde(skip)]
     pub(super) declared_lost: BTreeSet<String>,
-    /// The names that empty servers have taken, so that `--lost` no longer applies to them.
+    /// The names of removed servers, and those that empty servers have taken, so that `--lost` no longer applies to them.
     pub(super) replaced: BTreeSet<String>,
     /// The directories into which steps have saved streams.
     pub(super) backups: Vec<PathBuf>,
@@ -179,9 +179,14 @@ impl Journal {
             )
         };
         for node in nodes {
-            self.declared_lost.remove(&node);
-            self.replaced.insert(node);
+            self.retire(node);
         }
+    }
+
+    /// Records that a name no longer stands for the lost server.
+    fn retire(&mut self, node: String) {
+        self.declared_lost.remove(&node);
+        self.replaced.insert(node);
     }
 
     /// Records the remedy of a step before it runs, because another run can finish it.
@@ -197,6 +202,9 @@ impl Journal {
 
     /// Records a step that has ended. One that `is_incomplete` has printed what it lacks.
     pub(super) fn end_step(&mut self, step: &Step, is_incomplete: bool) {
+        if let (Action::RemoveNode, Some(node)) = (step.action, &step.node) {
+            self.retire(node.clone());
+        }
         self.backups.extend(
             step.saves
                 .iter()
