@@ -526,8 +526,11 @@ cases! {
     nothing_is_destroyed_without_a_terminal_and_a_yes,
     #[ignore = "slow"]
     each_suspected_loss_gets_its_own_answer,
+    restore_of_a_recreated_stream_names_what_can_be_lost,
     empty_system_is_restored_without_a_terminal,
     journal_of_another_system_is_refused,
     #[ignore = "slow"]
     lost_quorum_is_recovered_although_a_restore_is_killed,
+    #[ignore = "slow"]
+    removed_server_is_not_mentioned_at_the_end,
 }

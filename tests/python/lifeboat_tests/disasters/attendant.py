@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import enum
 import random
 import re
 
@@ -29,13 +30,24 @@ MANUAL_STEPS = {
 REPAIRS = ("missing from", "earlier messages", "only the backup has", "positions")
 
 
+class Kill(enum.Enum):
+    """When the command is killed, with words of the question that precedes the kill."""
+
+    IN_RESTORE = "DESTRUCTIVE: Restore"
+    AFTER_FIRST_ANSWER = ""
+
+
 class Attendant(Operator):
-    def __init__(self, site: Site, is_killed: bool = False) -> None:
+    def __init__(self, site: Site, kill: Kill | None = None) -> None:
         super().__init__(site)
-        self.is_kill_due = is_killed
+        self.kill, self.was_killed = kill, False
         # The commands that were typed into a shell.
         self.commands = 0
-        self.summary = ""
+        self.output = ""
+
+    @property
+    def summary(self) -> str:
+        return self.output.rsplit("\n\n", 1)[-1]
 
     async def recover(self) -> None:
         self.commands += 1
@@ -49,17 +61,17 @@ class Attendant(Operator):
                     was_killed = await self.attend(session)
                 finally:
                     self.log(session.output)
+                    self.output += session.output
                 if not was_killed:
                     assert await session.exit_code() == 0, session.output[-2000:]
-                    self.summary = session.output.rsplit("\n\n", 1)[-1]
                     return
 
     async def attend(self, session: Terminal) -> bool:
         """Returns whether it has killed the command."""
         while question := await session.next_question():
             session.answer(await self.reply(question))
-            if self.is_kill_due and "DESTRUCTIVE: Restore" in question:
-                self.is_kill_due = False
+            if self.kill and not self.was_killed and self.kill.value in question:
+                self.was_killed = True
                 await asyncio.sleep(random.uniform(0.5, 4))
                 session.kill()
                 self.log("killed")

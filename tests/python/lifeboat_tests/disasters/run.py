@@ -16,7 +16,7 @@ from pathlib import Path
 
 from nats.errors import Error
 
-from lifeboat_tests.disasters.attendant import Attendant
+from lifeboat_tests.disasters.attendant import Attendant, Kill
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.operator import Operator
 from lifeboat_tests.disasters.oracle import check_next_day, check_recovery, find_remains
@@ -33,10 +33,10 @@ async def survive(path: Path, disaster: Disaster, version: str = VERSION) -> Ope
 
 
 async def survive_with_apply(
-    path: Path, disaster: Disaster, is_killed: bool = False
+    path: Path, disaster: Disaster, kill: Kill | None = None
 ) -> Attendant:
     async with Site(path, disaster) as site:
-        attendant = Attendant(site, is_killed)
+        attendant = Attendant(site, kill)
         await rehearse(attendant)
         return attendant
 
@@ -55,11 +55,23 @@ async def rehearse(operator: Operator) -> None:
 async def run_case(
     disaster: Disaster, is_killed: bool, jobs: asyncio.Semaphore
 ) -> Attendant | None:
+    """Only a run shows whether a case has a restore to kill."""
+    if not is_killed:
+        return await run_once(disaster, None, jobs)
+    attendant = await run_once(disaster, Kill.IN_RESTORE, jobs)
+    if attendant and not attendant.was_killed:
+        return await run_once(disaster, Kill.AFTER_FIRST_ANSWER, jobs)
+    return attendant
+
+
+async def run_once(
+    disaster: Disaster, kill: Kill | None, jobs: asyncio.Semaphore
+) -> Attendant | None:
     """A failure keeps its directory."""
     async with jobs:
         path = Path(tempfile.mkdtemp(prefix="disaster-"))
         try:
-            attendant = await survive_with_apply(path, disaster, is_killed)
+            attendant = await survive_with_apply(path, disaster, kill)
         except (AssertionError, Error, OSError, RuntimeError) as error:
             (path / "failure.txt").write_text(traceback.format_exc())
             print(f"FAIL {disaster}: see {path}: {error!r:.300}", flush=True)
@@ -77,7 +89,7 @@ async def main() -> int:
     add("--seed", type=int, default=1, help="seed of the cases [default: 1]")
     add("--cases", type=int, default=60, help="number of cases [default: 60]")
     add("--jobs", type=int, default=6, help="parallel cases [default: 6]")
-    add("--kill-every", type=int, default=5, help="kill a restore [default: 5]")
+    add("--kill-every", type=int, default=5, help="killed cases [default: 5]")
     options = parser.parse_args()
     drawn = [Disaster.draw(options.seed, number) for number in range(options.cases)]
     disasters, jobs = options.disasters or drawn, asyncio.Semaphore(options.jobs)
@@ -90,7 +102,7 @@ async def main() -> int:
     passed = [attendant for attendant in results if attendant]
     print(f"{len(passed)} of {len(results)} recovered on {VERSION}")
     if passed:
-        print(f"killed: {sum(attendant.triages > 1 for attendant in passed)}")
+        print(f"killed: {sum(attendant.was_killed for attendant in passed)}")
         print_counts("typed commands", [attendant.commands for attendant in passed])
         print_counts("manual steps", [len(attendant.actions) for attendant in passed])
     return 0 if passed and len(passed) == len(results) else 1

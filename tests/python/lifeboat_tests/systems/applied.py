@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from lifeboat_tests.disasters.attendant import Kill
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.run import survive_with_apply
 from lifeboat_tests.systems.fixtures import fill, read_all
@@ -53,11 +54,28 @@ async def each_suspected_loss_gets_its_own_answer(path: Path) -> None:
             await client.api("STREAM.PURGE.ORDERS")
             expected[account, "ORDERS"] += await client.publish("ORDERS", 2)
 
-        await answer(servers, 11, "s", "s")
+        undecided = await answer(servers, 11, "s", "s")
+        assert undecided.count("The servers work, but") == 1, undecided
+        assert "lifeboat restore" in undecided, undecided
         output = await answer(servers, 0, "2", "1", "y", "y")
         assert await read_all(servers) == expected
         assert "lost      billing/ORDERS: accepted" in output, output
         await servers.expect(0, f"triage --backups b {servers.logins()}")
+
+
+async def restore_of_a_recreated_stream_names_what_can_be_lost(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        shop = await servers.login("shop")
+        await shop.publish("ORDERS", 3)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 2)
+        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+
+        output = await answer(servers, 0, "1", "y", "y")
+        assert "lost      shop/ORDERS: any messages from" in output, output
 
 
 async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
@@ -83,5 +101,13 @@ async def journal_of_another_system_is_refused(path: Path) -> None:
 
 async def lost_quorum_is_recovered_although_a_restore_is_killed(path: Path) -> None:
     disaster = Disaster.parse("working,lost,lost")
-    attendant = await survive_with_apply(path, disaster, is_killed=True)
+    attendant = await survive_with_apply(path, disaster, Kill.IN_RESTORE)
+    assert attendant.was_killed
     assert "came back" in attendant.summary, attendant.summary
+
+
+async def removed_server_is_not_mentioned_at_the_end(path: Path) -> None:
+    disaster = Disaster.parse("working,working,working,working,lost")
+    attendant = await survive_with_apply(path, disaster)
+    assert "Remove n5 from the meta group" in attendant.output, attendant.output
+    assert "--lost" not in attendant.summary, attendant.summary
