@@ -10,6 +10,6 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - uses: OWNER/lifeboat/run@v0.1.3
+      - uses: OWNER/lifeboat/run@v0.1.4
         with:
           command: {command}
