@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::defect::{Defect, DefectKind};
 use super::error::ArchiveError;
+use super::sequences::Sequences;
 use crate::model::{
     ConsumerPosition, SequencePair, inactive_threshold, is_durable, is_short_lived,
 };
@@ -89,6 +90,20 @@ impl Consumer {
         first_pending
             .unwrap_or(self.state.delivered.stream.saturating_add(1))
             .max(1)
+    }
+
+    /// Returns those of the messages that it has not finished, also if they have used up their deliveries.
+    #[doc(hidden)]
+    pub fn unfinished(&self, messages: &Sequences) -> Sequences {
+        let state = &self.state;
+        let mut undelivered = messages.clone();
+        undelivered.remove_range(..=state.delivered.stream);
+        let open: Sequences = state
+            .pending
+            .keys()
+            .chain(state.redelivered.keys())
+            .collect();
+        undelivered | (open & messages)
     }
 
     /// Whether the consumer is durable. Clients recreate ephemeral and ordered consumers.

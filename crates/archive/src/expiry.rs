@@ -6,9 +6,8 @@ use serde_json::{Map, Value};
 
 use super::message::Message;
 use crate::model::Retention;
+use crate::model::effects::exact_header;
 
-/// The header with the time to live of one message (ADR-43).
-const TTL_HEADER: &str = "nats-ttl";
 /// The value of the header for a message that does not expire.
 const NEVER: &str = "never";
 
@@ -36,12 +35,12 @@ impl Expiry {
 
     /// Whether a message has a time to live of its own. Some clients allow that in every bucket, and never use it.
     pub fn has_own_ttl(message: &Message<'_>) -> bool {
-        !message.headers.is_empty() && message.header(TTL_HEADER).is_some()
+        ttl_of(message).is_some()
     }
 
     /// Whether a message has expired at `now_ns`, in nanoseconds since 1970.
     pub fn is_expired(&self, message: &Message<'_>, now_ns: i64) -> bool {
-        let ttl = message.header(TTL_HEADER).filter(|_| self.has_message_ttls);
+        let ttl = ttl_of(message).filter(|_| self.has_message_ttls);
         // Such messages also survive the `max_age` of the stream.
         if ttl.is_some_and(|ttl| ttl.eq_ignore_ascii_case(NEVER)) {
             return false;
@@ -50,6 +49,11 @@ impl Expiry {
         let is_over = |lifetime: &i64| message.time_ns.saturating_add(*lifetime) <= now_ns;
         lifetimes.iter().flatten().any(is_over)
     }
+}
+
+/// Returns the time to live of one message (ADR-43).
+fn ttl_of<'a>(message: &Message<'a>) -> Option<&'a str> {
+    str::from_utf8(exact_header(message.headers, "Nats-TTL")?).ok()
 }
 
 /// Parses the time to live of a message: seconds, or a duration such as `1h`. Zero means none.

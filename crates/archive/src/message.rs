@@ -6,6 +6,8 @@ use std::ops::Range;
 use bytes::Bytes;
 use memchr::memmem;
 
+pub(super) use crate::model::RECORD_BYTES;
+use crate::model::effects::Envelope;
 use crate::model::{StoredMessage, header_value};
 
 /// A message of a stream.
@@ -92,6 +94,11 @@ impl<'a> Message<'a> {
         (RECORD_BYTES + self.subject.len() + headers + self.payload.len()) as u64
     }
 
+    #[doc(hidden)]
+    pub fn envelope(&self) -> Envelope {
+        Envelope::new(self.subject, self.headers, self.payload.len()).at(self.sequence)
+    }
+
     /// Returns an owned copy.
     pub fn to_stored(&self) -> StoredMessage {
         StoredMessage {
@@ -119,8 +126,6 @@ impl<'a> From<&'a StoredMessage> for Message<'a> {
 /// The highest sequence that servers can store. Blocks use the bits above it to mark erased records and
 /// tombstones.
 pub(super) const MAX_SEQUENCE: u64 = (1 << 62) - 1;
-/// Size of a record without subject, headers and payload.
-pub(super) const RECORD_BYTES: usize = 30;
 
 #[cfg(test)]
 mod tests {

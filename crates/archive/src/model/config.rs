@@ -117,6 +117,11 @@ fn remove_server_metadata(metadata: &mut Value) {
     }
 }
 
+/// Whether a value has the effect of no value in every field.
+pub(crate) fn is_empty(value: &Value) -> bool {
+    remove_empty(value.clone()).is_null()
+}
+
 /// Removes empty parts from a value. Returns null if the result is empty.
 fn remove_empty(mut value: Value) -> Value {
     if let Some(object) = value.as_object_mut() {

@@ -6,6 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::SubjectPattern;
+
 /// Consumers with at least this inactivity threshold survive a restore.
 const LONG_LIVED: Duration = Duration::from_secs(60);
 
@@ -60,6 +62,16 @@ pub fn filter_subjects(config: &Map<String, Value>) -> impl Iterator<Item = &str
     let multiple = config.get("filter_subjects").and_then(Value::as_array);
     let filters = single.chain(multiple.into_iter().flatten());
     filters.filter_map(Value::as_str)
+}
+
+/// Like [`filter_subjects`], with `>` for a consumer without a filter.
+#[doc(hidden)]
+pub fn filter_patterns(config: &Map<String, Value>) -> Vec<SubjectPattern> {
+    let mut filters: Vec<_> = filter_subjects(config).flat_map(str::parse).collect();
+    if filters.is_empty() {
+        filters.extend(">".parse());
+    }
+    filters
 }
 
 /// Whether a consumer with this configuration is durable.

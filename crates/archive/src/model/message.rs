@@ -8,6 +8,9 @@ use super::Digest;
 /// The header by which a stream detects duplicate publishes.
 const MESSAGE_ID: &str = "Nats-Msg-Id";
 
+/// Size of a record without subject, headers and payload.
+pub(crate) const RECORD_BYTES: usize = 30;
+
 /// A message that is stored in a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredMessage {

@@ -6,6 +6,8 @@ mod consumer;
 #[doc(hidden)]
 pub mod continuity;
 mod digest;
+#[doc(hidden)]
+pub mod effects;
 mod encoding;
 mod identity;
 mod message;
@@ -19,16 +21,16 @@ mod upstreams;
 
 pub use config::{Change, RetentionPolicy, consumer_differences, stream_differences};
 pub use consumer::{
-    ConsumerPosition, SequencePair, filter_subjects, inactive_threshold, is_durable,
-    is_short_lived, starts_at_end,
+    ConsumerPosition, SequencePair, filter_patterns, filter_subjects, inactive_threshold,
+    is_durable, is_short_lived, starts_at_end,
 };
 pub use digest::Digest;
 pub use encoding::decode_text;
 #[doc(hidden)]
 pub use identity::parse_time_ns;
 pub use identity::{Identity, Life, Origin};
-pub(crate) use message::header_value;
 pub use message::{Fingerprint, StoredMessage};
+pub(crate) use message::{RECORD_BYTES, header_value};
 pub use name_filter::{NameFilter, PLACEHOLDER_PREFIX};
 pub use retention::Retention;
 pub use size::{SizeUnits, parse_size};

@@ -39,6 +39,7 @@ impl FieldType {
             }
             (Self::Text(values), _) => Err(format!("{text} is not one of {}", values.join(", "))),
             (_, Some(json)) if self.accepts(&json) => self.check_minimum(json),
+            (Self::Json, Some(Value::Null)) => Ok(Value::Null),
             (Self::List, _) => Ok(text.split(',').map(str::trim).collect()),
             (Self::Size, _) => parse_size(text, SizeUnits::Binary)
                 .and_then(|bytes| i64::try_from(bytes).ok())

@@ -147,6 +147,18 @@ impl<'a> StreamConfig<'a> {
         self.is_copy() || self.field("subject_transform").is_object()
     }
 
+    /// Whether its limits for consumers admit this one beside a number of others.
+    pub fn admits_consumer(self, consumer: ConsumerConfig<'_>, others: u64) -> bool {
+        let limits = self.field("consumer_limits");
+        let exceeds = |name: &str| {
+            let limit = positive(&limits[name]);
+            limit.is_some() && positive(field_of(consumer.0, name)) > limit
+        };
+        positive(self.field("max_consumers")).is_none_or(|limit| others < limit)
+            && !exceeds("max_ack_pending")
+            && !exceeds("inactive_threshold")
+    }
+
     fn field(self, name: &str) -> &'a Value {
         field_of(self.0, name)
     }
@@ -164,6 +176,29 @@ impl<'a> ConsumerConfig<'a> {
     /// Returns `None` if the number follows from its stream.
     pub fn stated_replicas(self) -> Option<u64> {
         positive(field_of(self.0, "num_replicas"))
+    }
+
+    pub fn is_push(self) -> bool {
+        let subject = field_of(self.0, "deliver_subject").as_str();
+        subject.is_some_and(|subject| !subject.is_empty())
+    }
+
+    /// Whether an acknowledgement concerns only its own message.
+    pub fn acknowledges_each(self) -> bool {
+        field_of(self.0, "ack_policy") == "explicit"
+    }
+
+    pub fn max_ack_pending(self) -> Option<u64> {
+        positive(field_of(self.0, "max_ack_pending"))
+    }
+
+    /// Returns the first sequence that it may deliver. `None` if that depends on the time of its creation, or of the messages.
+    pub fn start_sequence(self) -> Option<u64> {
+        match field_of(self.0, "deliver_policy").as_str() {
+            Some("all") | None => Some(1),
+            Some("by_start_sequence") => positive(field_of(self.0, "opt_start_seq")),
+            Some(_) => None,
+        }
     }
 }
 
