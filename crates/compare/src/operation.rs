@@ -111,10 +111,6 @@ impl Operation {
         self.fields.get(field)?.as_u64()?.try_into().ok()
     }
 
-    pub(crate) fn stream(&self) -> &str {
-        self.text("stream").unwrap_or(STREAM)
-    }
-
     pub(crate) fn consumer(&self) -> &str {
         self.text("consumer").unwrap_or(CONSUMERS[0])
     }

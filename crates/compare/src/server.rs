@@ -232,7 +232,7 @@ async fn start_nodes(cluster: &Cluster) -> Result<SocketAddr> {
 }
 
 /// The address of the first server itself. Its proxy would add to the cost of every request.
-async fn own_address(cluster: &Cluster) -> Result<SocketAddr> {
+pub(crate) async fn own_address(cluster: &Cluster) -> Result<SocketAddr> {
     #[derive(Deserialize)]
     struct Varz {
         port: u16,

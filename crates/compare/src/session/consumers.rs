@@ -10,7 +10,7 @@ use super::Session;
 use super::reads::{MAX_MESSAGES, describe};
 use crate::answer::{CONTENT, SEQUENCES};
 use crate::client::{Message, Request, Subscription};
-use crate::operation::{Fields, Operation, STREAM};
+use crate::operation::{Fields, Operation};
 
 /// No message is delivered again because of the time.
 const ACK_WAIT_NS: u64 = 3_600_000_000_000;
@@ -69,9 +69,9 @@ impl Session {
         }
         config.extend(changes);
 
-        let body = json!({ "stream_name": STREAM, "config": config });
+        let body = json!({ "stream_name": self.stream, "config": config });
         if self
-            .call(&format!("CONSUMER.CREATE.{STREAM}.{name}"), body)
+            .call(&format!("CONSUMER.CREATE.{}.{name}", self.stream), body)
             .await?
             .is_some()
         {
@@ -83,7 +83,7 @@ impl Session {
     pub(super) async fn delete_consumer(&mut self, name: &str) -> io::Result<()> {
         self.consumers.remove(name);
         self.ask(
-            &format!("CONSUMER.DELETE.{STREAM}.{name}"),
+            &format!("CONSUMER.DELETE.{}.{name}", self.stream),
             Fields::new(),
             &[],
         )
@@ -95,7 +95,7 @@ impl Session {
         consumer.outstanding.clear();
         consumer.deferred.clear();
         self.ask(
-            &format!("CONSUMER.RESET.{STREAM}.{name}"),
+            &format!("CONSUMER.RESET.{}.{name}", self.stream),
             body,
             &["reset_seq"],
         )
@@ -104,7 +104,7 @@ impl Session {
 
     pub(super) async fn consumer_info(&mut self, name: &str) -> io::Result<()> {
         self.ask(
-            &format!("CONSUMER.INFO.{STREAM}.{name}"),
+            &format!("CONSUMER.INFO.{}.{name}", self.stream),
             Fields::new(),
             &STATE,
         )
@@ -126,7 +126,7 @@ impl Session {
                 .unwrap_or(1);
             body.insert(String::from("no_wait"), json!(true));
             let request = Request::api(
-                &format!("CONSUMER.MSG.NEXT.{STREAM}.{name}"),
+                &format!("CONSUMER.MSG.NEXT.{}.{name}", self.stream),
                 json!(body).to_string(),
             );
             self.answer.requests.push(request.clone());
@@ -163,7 +163,10 @@ impl Session {
                 return Ok(message);
             }
             let info = self
-                .look_up(&format!("CONSUMER.INFO.{STREAM}.{name}"), Value::Null)
+                .look_up(
+                    &format!("CONSUMER.INFO.{}.{name}", self.stream),
+                    Value::Null,
+                )
                 .await?;
             let limit = info["config"]["max_ack_pending"].as_u64();
             let is_blocked = info["paused"] == true

@@ -20,6 +20,8 @@ use crate::side::Conditions;
 pub(crate) struct Session {
     client: Client,
     conditions: Conditions,
+    /// The stream that clients publish to.
+    stream: &'static str,
     /// That of the current operation.
     answer: Answer,
     /// The accepted configuration of the stream. Empty if there is no stream.
@@ -39,6 +41,7 @@ impl Session {
         Self {
             client,
             conditions,
+            stream: STREAM,
             answer: Answer::default(),
             config: Fields::new(),
             consumers: BTreeMap::new(),
@@ -47,6 +50,10 @@ impl Session {
             open_batch: None,
             interrupted_at: None,
         }
+    }
+
+    pub(crate) fn of_stream(self, stream: &'static str) -> Self {
+        Self { stream, ..self }
     }
 
     pub(crate) fn has_stream(&self) -> bool {
@@ -69,7 +76,10 @@ impl Session {
 
     pub(crate) async fn perform(&mut self, operation: &Operation) -> io::Result<()> {
         let body = self.resolve_times(operation.body()).await?;
-        let (stream, consumer) = (operation.stream(), operation.consumer());
+        let (stream, consumer) = (
+            operation.text("stream").unwrap_or(self.stream),
+            operation.consumer(),
+        );
         if operation.kind.needs_consumer() && !self.consumers.contains_key(consumer) {
             self.answer
                 .reject(SKIPPED, &format!("there is no consumer {consumer}"));
@@ -98,7 +108,7 @@ impl Session {
             Kind::DeleteConsumer => self.delete_consumer(consumer).await,
             Kind::PauseConsumer => {
                 self.ask(
-                    &format!("CONSUMER.PAUSE.{STREAM}.{consumer}"),
+                    &format!("CONSUMER.PAUSE.{}.{consumer}", self.stream),
                     body,
                     &["paused"],
                 )
@@ -123,18 +133,29 @@ impl Session {
     }
 
     pub(crate) async fn delete_streams(&mut self) -> io::Result<()> {
-        for stream in self
-            .has_copy
-            .then_some(COPY)
-            .into_iter()
-            .chain(self.has_stream().then_some(STREAM))
-        {
-            let response = self
-                .look_up(&format!("STREAM.DELETE.{stream}"), Value::Null)
-                .await?;
-            if response["success"] != true {
-                return Err(io::Error::other(response.to_string()));
-            }
+        if self.has_copy {
+            self.delete(COPY).await?;
+        }
+        if self.has_stream() {
+            self.delete(self.stream).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the stream, and continues like a client that has never created it.
+    pub(crate) async fn delete_stream(&mut self) -> io::Result<()> {
+        self.consumers.clear();
+        self.config.clear();
+        self.open_batch = None;
+        self.delete(self.stream).await
+    }
+
+    async fn delete(&mut self, stream: &str) -> io::Result<()> {
+        let response = self
+            .look_up(&format!("STREAM.DELETE.{stream}"), Value::Null)
+            .await?;
+        if response["success"] != true {
+            return Err(io::Error::other(response.to_string()));
         }
         Ok(())
     }
@@ -193,7 +214,7 @@ impl Session {
     }
 
     /// Calls the API without changing the answer.
-    async fn look_up(&mut self, call: &str, body: Value) -> io::Result<Value> {
+    pub(crate) async fn look_up(&mut self, call: &str, body: Value) -> io::Result<Value> {
         let response = self.client.request(&api_request(call, &body)).await?;
         Ok(serde_json::from_slice(&response.payload).unwrap_or_default())
     }
@@ -206,7 +227,7 @@ impl Session {
             };
             let found = self
                 .look_up(
-                    &format!("STREAM.MSG.GET.{STREAM}"),
+                    &format!("STREAM.MSG.GET.{}", self.stream),
                     json!({ "seq": sequence, "next_by_subj": ">" }),
                 )
                 .await?;

@@ -11,7 +11,7 @@ use time::format_description::well_known::Rfc3339;
 use super::Session;
 use crate::answer::{CONTENT, ERROR, SEQUENCES, SKIPPED};
 use crate::client::{Message, Request};
-use crate::operation::{COPY, Fields, STREAM};
+use crate::operation::{COPY, Fields};
 
 /// More than a drawn sequence publishes.
 pub(super) const MAX_MESSAGES: usize = 1000;
@@ -111,7 +111,10 @@ impl Session {
             return Ok(());
         }
         let is_batch = body.contains_key("batch") || body.contains_key("multi_last");
-        let request = Request::api(&format!("DIRECT.GET.{STREAM}"), json!(body).to_string());
+        let request = Request::api(
+            &format!("DIRECT.GET.{}", self.stream),
+            json!(body).to_string(),
+        );
         let responses = self.client.request_many(&request).await?;
         self.answer.requests.push(request);
 

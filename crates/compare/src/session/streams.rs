@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::Session;
 use crate::answer::{Answer, SEQUENCES};
 use crate::client::Request;
-use crate::operation::{COPY, Fields, Kind, Operation, STREAM, is_header};
+use crate::operation::{COPY, Fields, Kind, Operation, is_header};
 
 /// A message that expires after a second is gone by then.
 const TIMER_FIRED: Duration = Duration::from_millis(1600);
@@ -30,7 +30,7 @@ pub(super) struct Batch {
 
 impl Session {
     pub(super) async fn create_stream(&mut self, fields: Fields) -> io::Result<()> {
-        let mut config = self.base_config(STREAM);
+        let mut config = self.base_config(self.stream);
         config.insert(
             String::from("subjects"),
             json!(["a", "b", "c", "a.>", "b.>"]),
@@ -55,7 +55,7 @@ impl Session {
     ) -> io::Result<()> {
         config.extend(changes);
         if self
-            .call(&format!("STREAM.{verb}.{STREAM}"), json!(config))
+            .call(&format!("STREAM.{verb}.{}", self.stream), json!(config))
             .await?
             .is_some()
         {
@@ -65,7 +65,7 @@ impl Session {
     }
 
     pub(super) async fn create_copy(&mut self, kind: Kind, mut upstream: Fields) -> io::Result<()> {
-        upstream.insert(String::from("name"), json!(STREAM));
+        upstream.insert(String::from("name"), json!(self.stream));
         let mut config = json!(self.base_config(COPY));
         match kind == Kind::CreateMirror {
             true => config["mirror"] = json!(upstream),
