@@ -488,7 +488,7 @@ cases! {
     #[ignore = "slow"]
     purged_stream_keeps_its_sequences_and_its_mirror,
     stream_that_began_again_follows_its_backup,
-    old_disk_adds_only_what_came_after_its_return,
+    old_disk_keeps_its_messages_and_gets_the_later_ones,
     newest_value_of_a_key_wins,
     limits_evict_the_oldest_or_refuse_the_restore,
     #[ignore = "slow"]
@@ -498,10 +498,48 @@ cases! {
 }
 
 cases! {
+    present:
+    later_subjects_and_consumers_stay,
+    #[ignore = "slow"]
+    finished_work_is_not_repeated_on_three_nodes,
+    queue_gets_back_the_jobs_that_were_not_delivered,
+    waiting_job_keeps_its_place_before_a_saved_one,
+    #[ignore = "slow"]
+    counter_gets_its_saved_total_once,
+    counter_without_evidence_of_a_loss_stays,
+    #[ignore = "slow"]
+    archive_keeps_what_its_upstream_has_removed,
+    unknown_header_is_refused_with_a_restore_beside_it,
+    stream_leaves_memory_only_on_request,
+}
+
+cases! {
+    publishes:
+    old_schedule_neither_replaces_nor_cancels_a_newer_one,
+    largest_message_and_odd_header_bytes_come_back_once,
+    message_that_would_not_be_stored_is_not_called_published,
+    #[ignore = "slow"]
+    messages_reach_only_the_domain_of_their_stream,
+}
+
+cases! {
+    buckets:
+    deleted_keys_return_and_written_ones_stay,
+    keys_go_back_to_a_time_in_a_repository,
+    #[ignore = "slow"]
+    objects_return_whole_and_leave_no_chunks,
+    object_without_room_is_refused_as_a_whole,
+}
+
+cases! {
     consumers:
     deleted_and_restarted_consumers_return_to_their_position,
     consumer_of_another_history_is_refused,
     consumer_of_a_queue_is_created_but_never_replaced,
+    subscribed_worker_gets_only_what_it_had_not_finished,
+    #[ignore = "slow"]
+    consumer_of_new_messages_keeps_its_definition,
+    position_comes_from_before_the_consumer_began_again,
 }
 
 cases! {

@@ -51,7 +51,7 @@ pub(crate) use online::{
 };
 pub(crate) use period::Period;
 pub(crate) use qualify::Qualify;
-pub(crate) use repair::{Republish, RestoreConsumer};
+pub(crate) use repair::{Republish, RestoreConsumer, RestoreValues};
 pub(crate) use repo::{
     FromRepo, Location, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo,
 };
@@ -208,7 +208,8 @@ pub(crate) enum Command {
     /// Publish the messages of a backup that a running stream lacks
     ///
     /// They keep their subjects, headers and order, and get new sequences and times. A repeated run adds nothing twice, unless the
-    /// stream has removed a message again. A key that has a newer value keeps it.
+    /// stream has removed a message again. It removes no message that the stream has, and a key that has a newer value keeps it. A counter
+    /// gets its saved total as one increment.
     #[command(after_help = with_examples(&["lifeboat republish /backups/monday/ORDERS --subject 'orders.eu.>' --context prod --dry-run"]))]
     Republish(Box<Republish>),
     /// Save and apply the configurations of streams and consumers as files

@@ -7,7 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
-use super::repair::RestoreConsumer;
+use super::repair::{RestoreConsumer, RestoreValues};
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
@@ -147,6 +147,18 @@ pub(crate) enum Restore {
     /// before the consumer was deleted.
     #[command(after_help = with_examples(&["lifeboat restore consumer /backups/monday/ORDERS worker --context prod"]))]
     Consumer(Box<RestoreConsumer>),
+    /// Bring deleted or overwritten keys back, while the bucket runs
+    ///
+    /// Each value is written again, so watchers see it. Keys that clients have written since are counted and stay as they are, unless
+    /// you pass --overwrite. No key is ever deleted.
+    #[command(after_help = with_examples(&["lifeboat restore keys /backups/monday/KV_shop 'carts.*' --context prod --dry-run", "lifeboat restore keys KV_shop 'carts.*' --repo /backups/repo --since '2h ago' --context prod"]))]
+    Keys(Box<RestoreValues>),
+    /// Bring deleted or overwritten objects back, while the object store runs
+    ///
+    /// An object comes back whole or not at all. Objects that clients have written since are counted and stay as they are, unless you
+    /// pass --overwrite.
+    #[command(after_help = with_examples(&["lifeboat restore objects /backups/monday/OBJ_files invoice.pdf --context prod"]))]
+    Objects(Box<RestoreValues>),
     /// Test a backup: restore it on a temporary cluster, compare it, and use it
     ///
     /// The cluster runs the server version that made the backup, with as many nodes as the streams have
@@ -257,10 +269,10 @@ pub(crate) struct RestoreArgs {
         value_parser = PossibleValuesParser::new(["fail", "skip", "replace"])
     )]
     pub if_exists: String,
-    /// With --if-exists replace, append the messages that the existing stream has and the backup lacks
+    /// With --if-exists replace, keep the settings, messages and consumers of the existing stream, and add what it lacks
     ///
-    /// They keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Consumers
-    /// continue at their positions in the backup, so they receive these messages again.
+    /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Its
+    /// consumers do not repeat finished work. What does not fit beside them is left out, with exit code 12.
     #[arg(long)]
     pub keep_newer: bool,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]

@@ -207,7 +207,7 @@ pub(crate) struct FromRepo {
     pub work_dir: Option<PathBuf>,
 }
 
-fn moment(text: &str) -> Result<Moment, String> {
+pub(super) fn moment(text: &str) -> Result<Moment, String> {
     let period = |error| Period::parse(text.trim()).ok_or(error);
     (text.parse()).or_else(|error| period(error).map(|period| Moment::Time(period.start)))
 }

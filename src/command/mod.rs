@@ -3,6 +3,7 @@
 mod accept;
 mod audit;
 mod backup;
+mod beside;
 mod completions;
 mod config;
 mod connect;
@@ -42,6 +43,7 @@ use crate::exit::Exit;
 use crate::ui;
 use lifeboat_archive::model::NameFilter;
 use lifeboat_archive::offline::remove_unfinished;
+use lifeboat_engine::backup::BucketKind;
 
 type Outcome = Result<Exit, Failure>;
 
@@ -128,6 +130,12 @@ async fn dispatch(command: Command) -> Outcome {
         }
         Command::Restore(Restore::Stream(options)) => restore::stream::run(*options).await,
         Command::Restore(Restore::Account(options)) => restore::account::run(*options).await,
+        Command::Restore(Restore::Keys(options)) => {
+            Box::pin(restore::values::run(*options, BucketKind::Keys)).await
+        }
+        Command::Restore(Restore::Objects(options)) => {
+            Box::pin(restore::values::run(*options, BucketKind::Objects)).await
+        }
         Command::Restore(Restore::Consumer(options)) => {
             Box::pin(restore::consumer::run(*options)).await
         }
@@ -163,6 +171,7 @@ fn can_salvage(command: &Command) -> bool {
             Restore::System(options) => options.source.repo.is_none(),
             Restore::Test(options) => options.source.repo.is_none(),
             Restore::Consumer(options) => options.source.repo.is_none(),
+            Restore::Keys(options) | Restore::Objects(options) => options.source.repo.is_none(),
         };
     }
     if let Command::Cat(options) = command {

@@ -13,7 +13,7 @@ use time::macros::format_description;
 
 use super::Failure;
 use super::repo_place::{StreamPlace, open_system};
-use crate::cli::{FromRepo, RestoreArgs};
+use crate::cli::FromRepo;
 use crate::exit::Exit;
 use crate::report::{moments_text, system_point_json, system_point_text};
 use crate::ui;
@@ -145,9 +145,9 @@ impl Source {
     }
 
     /// Returns where a replaced stream is saved. By default that is next to the backup, but an exported one is temporary.
-    pub(super) fn keep_old(&self, args: &RestoreArgs) -> Option<PathBuf> {
-        if args.keep_old.is_some() || self.scratch.is_none() {
-            return args.keep_old.clone();
+    pub(super) fn keep_old(&self, chosen: Option<&Path>) -> Option<PathBuf> {
+        if chosen.is_some() || self.scratch.is_none() {
+            return chosen.map(Path::to_owned);
         }
         let format =
             format_description!("[year][month][day]-[hour][minute][second].[subsecond digits:3]");

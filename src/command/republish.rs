@@ -1,12 +1,24 @@
 //! `republish`: publishes the messages of a backup that a running stream lacks.
 
+use std::path::Path;
+
+use super::beside::Alternative;
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::repo_source::Source;
 use super::{Outcome, connect, selection};
-use crate::cli::Republish;
+use crate::cli::{Connect, FromRepo, Republish};
 use crate::report::{republish_lacks, republish_notes, republish_text};
 use crate::ui::TransferProgress;
 use lifeboat_engine::backup::{RepublishOptions, republish};
+
+/// What `republish` has in common with the restores of keys and objects.
+pub(super) struct Repair<'a> {
+    pub(super) backup: &'a Path,
+    pub(super) from: &'a FromRepo,
+    pub(super) connect: &'a Connect,
+    pub(super) as_json: bool,
+    pub(super) can_draw: bool,
+}
 
 pub(super) async fn run(arguments: Republish) -> Outcome {
     let can_draw = start_output(&arguments.output);
@@ -15,19 +27,39 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
     options.stream = arguments.stream;
     options.is_forced = arguments.force;
     options.is_dry_run = arguments.dry_run;
-    let connection = connect::open(&arguments.connect).await?;
-    let source = Source::of_stream(&arguments.backup, &arguments.source).await?;
-    source.announce(false)?;
+    let repair = Repair {
+        backup: &arguments.backup,
+        from: &arguments.source,
+        connect: &arguments.connect,
+        as_json: arguments.output.json,
+        can_draw,
+    };
+    repair.run(options).await
+}
 
-    let progress = TransferProgress::new(can_draw);
-    let summary = republish(&connection, &source.path, &options, &progress).await;
-    progress.clear();
-    let summary = summary?;
-    print_result(
-        arguments.output.json,
-        || &summary,
-        || republish_text(&summary, arguments.dry_run),
-    )?;
-    report_notes(&republish_notes(&summary));
-    Ok(source.exit(report_missing(&republish_lacks(&summary))))
+impl Repair<'_> {
+    pub(super) async fn run(self, mut options: RepublishOptions) -> Outcome {
+        let connection = connect::open(self.connect).await?;
+        let source = Source::of_stream(self.backup, self.from).await?;
+        source.announce(false)?;
+        options.keep_old = source.keep_old(options.keep_old.as_deref());
+
+        let progress = TransferProgress::new(self.can_draw);
+        let summary = republish(&connection, &source.path, &options, &progress).await;
+        progress.clear();
+        let alternative = Alternative {
+            connection: &connection,
+            argument: self.backup,
+            from: self.from,
+            directory: &source.path,
+        };
+        let summary = summary.inspect_err(|error| alternative.report_if_refused(error))?;
+        print_result(
+            self.as_json,
+            || &summary,
+            || republish_text(&summary, &options),
+        )?;
+        report_notes(&republish_notes(&summary, &options));
+        Ok(source.exit(report_missing(&republish_lacks(&summary, &options))))
+    }
 }

@@ -1,30 +1,77 @@
-//! Formats the results of `republish` and `restore consumer`.
+//! Formats the results of `republish`, and of the restores of keys, objects and consumers.
 
 use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{ConsumerAction, ConsumerPlan, RepublishSummary};
+use lifeboat_engine::backup::{
+    BucketKind, ConsumerAction, ConsumerPlan, RepublishOptions, RepublishSummary, ValueCounts,
+};
 
-pub(crate) fn republish_text(summary: &RepublishSummary, is_dry_run: bool) -> String {
+pub(crate) fn republish_text(summary: &RepublishSummary, options: &RepublishOptions) -> String {
+    let tense = if options.is_dry_run { "would be " } else { "" };
+    let Some(values) = summary.values else {
+        return format!(
+            "{}: {} {tense}published; the stream had {} of the selected ones",
+            summary.stream,
+            count(summary.published, "message"),
+            summary.present
+        );
+    };
+
+    let mut parts = vec![format!(
+        "{} {tense}brought back",
+        count(values.restored, noun_of(options))
+    )];
+    let others = [
+        (values.overwritten, format!("{tense}overwritten")),
+        (values.unchanged, String::from("unchanged")),
+        (values.deleted_before, String::from("deleted before")),
+        (
+            values.written_since,
+            String::from("written since and left alone"),
+        ),
+        (
+            values.deleted_since,
+            String::from("deleted since and left alone"),
+        ),
+    ];
+    let others = others.into_iter().filter(|(number, _)| *number > 0);
+    parts.extend(others.map(|(number, fate)| format!("{number} {fate}")));
+    let saved = summary.replaced_backup.as_ref();
+    let saved =
+        saved.map(|directory| format!("; the bucket was saved to {} before", directory.display()));
     format!(
-        "{}: {} {}published; the stream had {} of the selected ones",
+        "{}: {}{}",
         summary.stream,
-        count(summary.published, "message"),
-        if is_dry_run { "would be " } else { "" },
-        summary.present
+        parts.join(", "),
+        saved.unwrap_or_default()
     )
 }
 
-pub(crate) fn republish_notes(summary: &RepublishSummary) -> Vec<String> {
+fn noun_of(options: &RepublishOptions) -> &'static str {
+    let kind = options.undo.as_ref().map(|undo| undo.kind);
+    kind.unwrap_or(BucketKind::Objects).noun()
+}
+
+pub(crate) fn republish_notes(
+    summary: &RepublishSummary,
+    options: &RepublishOptions,
+) -> Vec<String> {
+    let mut notes = summary.notes.clone();
+    if let Some(values) = summary.values {
+        notes.extend(value_notes(values, summary.expired, options));
+        return notes;
+    }
+
     let reasons = [
-        (summary.outdated, "a key has a newer value"),
-        (summary.expired, "max_age has passed"),
+        (
+            summary.outdated,
+            "a key has a newer value or was deleted; `lifeboat restore keys` undoes that in a bucket, and --force publishes such messages",
+        ),
+        (
+            summary.expired,
+            "max_age or Nats-TTL has passed; --force publishes such messages",
+        ),
     ];
-    let omitted = reasons.into_iter().filter(|(messages, _)| *messages > 0);
-    let mut notes = Vec::from_iter(omitted.map(|(messages, reason)| {
-        format!(
-            "{} left out, because {reason}; --force publishes such messages",
-            count(messages, "message")
-        )
-    }));
+    notes.extend(describe_left_out(reasons));
     if summary.published > 0 {
         notes.push(String::from(
             "consumers and subscribers receive the published messages as new ones; audits report the loss of their earlier sequences until you run `lifeboat accept`",
@@ -33,14 +80,84 @@ pub(crate) fn republish_notes(summary: &RepublishSummary) -> Vec<String> {
     notes
 }
 
-pub(crate) fn republish_lacks(summary: &RepublishSummary) -> Vec<String> {
-    let duplicates = (summary.duplicates > 0).then(|| {
-        format!(
-            "the server has not stored {}, because it still knows each Nats-Msg-Id; repeat the command when the duplicate window has passed",
-            count(summary.duplicates, "message")
+fn value_notes(values: ValueCounts, expired: u64, options: &RepublishOptions) -> Vec<String> {
+    let noun = noun_of(options);
+    let is_undo = options.undo.is_some();
+    let overwrites = options.undo.as_ref().is_some_and(|undo| undo.overwrites);
+    let mut notes = Vec::new();
+    if !is_undo && values.written_since + values.deleted_since > 0 {
+        notes.push(String::from(
+            "`lifeboat restore objects` undoes what clients have done to objects",
+        ));
+    } else if values.written_since > 0 && !overwrites {
+        notes.push(format!("--overwrite also sets back the {noun}s that were written since, if they had a value before"));
+    }
+    if expired > 0 {
+        notes.push(format!(
+            "{} left out, because the saved value has expired",
+            count(expired, noun)
+        ));
+    }
+    notes
+}
+
+pub(crate) fn republish_lacks(
+    summary: &RepublishSummary,
+    options: &RepublishOptions,
+) -> Vec<String> {
+    let reasons = [
+        (
+            summary.duplicates,
+            "the server still knows each Nats-Msg-Id; repeat the command when the duplicate window has passed",
+        ),
+        (
+            summary.no_room,
+            "they would replace a current message of their subject, or its limit has no room; repeat the command when that has changed",
+        ),
+        (
+            summary.without_consumer,
+            "the interest stream has no consumer for them, and would drop them; run `lifeboat restore consumer` first",
+        ),
+        (
+            summary.rejected,
+            "the stream would reject their size or a header; `restore stream --if-exists replace --keep-newer` needs no publish",
+        ),
+        (
+            summary.overtaken,
+            "a client has just published to their subject; repeat the command to look again",
+        ),
+    ];
+    summary
+        .missing
+        .iter()
+        .cloned()
+        .chain(
+            summary
+                .values
+                .and_then(|values| describe_unknown_values(values, options)),
         )
-    });
-    summary.missing.iter().cloned().chain(duplicates).collect()
+        .chain(describe_left_out(reasons))
+        .collect()
+}
+
+/// A backup from after the loss has only the deletions, which must not look like a success.
+fn describe_unknown_values(values: ValueCounts, options: &RepublishOptions) -> Option<String> {
+    let noun = options.undo.as_ref()?.kind.noun();
+    let has_values = values.restored + values.overwritten + values.unchanged > 0;
+    let unknown = values.without_value + if has_values { 0 } else { values.deleted_before };
+    (unknown > 0).then(|| {
+        format!(
+            "no value is known for {}; if the deletion was not intended, choose a backup and a --since from just before it",
+            count(unknown, &format!("deleted {noun}"))
+        )
+    })
+}
+
+fn describe_left_out<const N: usize>(reasons: [(u64, &str); N]) -> impl Iterator<Item = String> {
+    let applicable = reasons.into_iter().filter(|(messages, _)| *messages > 0);
+    applicable.map(|(messages, reason)| {
+        format!("{} left out, because {reason}", count(messages, "message"))
+    })
 }
 
 pub(crate) fn consumer_text(plan: &ConsumerPlan, is_dry_run: bool) -> String {
@@ -49,6 +166,7 @@ pub(crate) fn consumer_text(plan: &ConsumerPlan, is_dry_run: bool) -> String {
         ConsumerAction::Skip => return format!("{name}: skipped, because the consumer exists"),
         ConsumerAction::Move => "moved",
         ConsumerAction::Replace => "deleted and created again",
+        ConsumerAction::Reload => "restored together with its stream",
         ConsumerAction::Create | _ => "created",
     };
     let start = match plan.next_sequence {

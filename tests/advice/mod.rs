@@ -36,6 +36,7 @@ cases! {
     #[ignore = "slow"]
     system_page_restores_jwts_and_streams: "2.15.1",
     one_message_is_put_back: "2.15.1",
+    keys_and_objects_are_put_back: "2.15.1",
 }
 
 cases! {

@@ -4,7 +4,9 @@
 use serde_json::{Map, Value, json};
 
 use crate::jetstream::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
+use lifeboat_archive::Message;
 use lifeboat_archive::model::copy_configs;
+use lifeboat_archive::model::effects::exact_header;
 use lifeboat_archive::offline::is_mirror;
 pub(crate) use lifeboat_archive::offline::short_hash;
 
@@ -128,6 +130,13 @@ impl<'a> UpstreamName<'a> {
 }
 
 impl SourcePosition {
+    /// Returns the key of the upstream from which a message was sourced, and its sequence there.
+    pub(crate) fn origin_of<'a>(message: &Message<'a>) -> Option<(&'a str, u64)> {
+        let header = str::from_utf8(exact_header(message.headers, SOURCE_HEADER)?).ok()?;
+        let key = header.split(' ').next()?.split(":C=").next()?;
+        Some((key, Self::parse(header, key)?.sequence))
+    }
+
     /// Parses a [`SOURCE_HEADER`], if it is from the upstream with this key. Its value is
     /// `<key>[:C=<consumer>] <sequence> <filter> <transform> <subject> [<identity>]`.
     pub(crate) fn parse(header: &str, key: &str) -> Option<Self> {

@@ -38,7 +38,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         source = Source::of_account(options.directory.as_deref(), &options.source, &account.names) => source?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
-    account.stream.keep_old = source.keep_old(&options.restore);
+    account.stream.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
     let planning = if options.replace_empty {
         account.stream.if_exists = IfExists::Replace;

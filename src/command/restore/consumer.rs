@@ -1,21 +1,37 @@
 //! `restore consumer`: restores one consumer of a running stream.
 
+use std::path::PathBuf;
+
+use futures_util::FutureExt as _;
 use lifeboat_repository::Moment;
 
 use super::stream::if_exists_of;
 use crate::cli::{FromRepo, RestoreConsumer};
-use crate::command::output::{print_result, report_notes, start_output};
+use crate::command::interrupt::supervise_restore;
+use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;
 use crate::report::consumer_text;
-use lifeboat_engine::backup::{ConsumerPlan, ConsumerRequest};
+use crate::ui::TransferProgress;
+use lifeboat_engine::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
 use lifeboat_engine::jetstream::Connection;
 
+struct Planned {
+    connection: Connection,
+    plan: ConsumerPlan,
+    /// Where a reload saves the stream.
+    keep_old: PathBuf,
+}
+
 pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
-    start_output(&arguments.output);
+    let can_draw = start_output(&arguments.output);
     // No signal ends the command between the deletion of a consumer and its creation.
-    let (connection, plan) = unless(interruption(), plan(&arguments)).await?;
+    let Planned {
+        connection,
+        mut plan,
+        keep_old,
+    } = unless(interruption(), plan(&arguments)).await?;
     if !plan.obstacles.is_empty() {
         let reasons = plan.obstacles.join("; ");
         let text = format!(
@@ -25,8 +41,23 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
         return Err(Failure::new(Exit::Refused, text));
     }
 
-    if !arguments.dry_run {
-        plan.execute(&connection).await?;
+    match &plan.reload {
+        _ if arguments.dry_run => {}
+        Some(reload) => {
+            let progress = TransferProgress::new(can_draw);
+            let restore = reload.execute(&connection, &keep_old, &progress, interruption().boxed());
+            let summary = supervise_restore(&connection, IfExists::Replace, restore).await;
+            progress.clear();
+            plan.missing.extend(summary?.missing);
+            plan.notes.push(format!(
+                "the stream was saved to {} before",
+                keep_old.display()
+            ));
+        }
+        None => {
+            let notes = plan.execute(&connection).await?;
+            plan.notes.extend(notes);
+        }
     }
     print_result(
         arguments.output.json,
@@ -34,10 +65,10 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
         || consumer_text(&plan, arguments.dry_run),
     )?;
     report_notes(&plan.notes);
-    Ok(Exit::Done)
+    Ok(report_missing(&plan.missing))
 }
 
-async fn plan(arguments: &RestoreConsumer) -> Result<(Connection, ConsumerPlan), Failure> {
+async fn plan(arguments: &RestoreConsumer) -> Result<Planned, Failure> {
     let connection = connect::open(&arguments.connect).await?;
     // The newest point lacks a consumer that was deleted.
     let default = arguments.source.repo.as_ref().map(|_| Moment::LastGood);
@@ -54,7 +85,15 @@ async fn plan(arguments: &RestoreConsumer) -> Result<(Connection, ConsumerPlan),
         if_exists: if_exists_of(&arguments.if_exists),
         next_sequence: arguments.sequence,
         recorded_floor: source.recorded_floor(&arguments.name),
+        may_reload: arguments.reload_stream,
     };
     let plan = ConsumerPlan::new(&connection, request).await?;
-    Ok((connection, plan))
+    let keep_old = source
+        .keep_old(None)
+        .unwrap_or_else(|| path_next_to(&source.path, &plan.stream));
+    Ok(Planned {
+        connection,
+        plan,
+        keep_old,
+    })
 }

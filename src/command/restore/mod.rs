@@ -6,3 +6,4 @@ mod permissions;
 pub(super) mod stream;
 pub(super) mod system;
 pub(super) mod test;
+pub(super) mod values;

@@ -6,6 +6,7 @@ use futures_util::FutureExt as _;
 
 use super::permissions::{report_denial, report_permissions};
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
+use crate::command::beside::Alternative;
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, report_missing, start_output};
@@ -35,7 +36,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         source = Source::of_stream(&options.directory, &options.source) => source?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
-    restore_options.keep_old = source.keep_old(&options.restore);
+    restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
     let began = Instant::now();
     let progress = TransferProgress::new(can_draw && !options.restore.dry_run);
@@ -50,9 +51,20 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         progress.clear();
         report_denial(&connection, error);
     })?;
-    if plan.check().is_err() {
+    let alternative = Alternative {
+        connection: &connection,
+        argument: &options.directory,
+        from: &options.source,
+        directory: &source.path,
+    };
+    let is_repair = options.restore.keep_newer && plan.existing.is_some();
+    if let Err(error) = plan.check() {
         progress.clear();
-        report_permissions(plan.missing_permissions(&connection).as_ref());
+        let permissions = plan.missing_permissions(&connection);
+        report_permissions(permissions.as_ref());
+        if is_repair && permissions.is_none() {
+            alternative.report_if_refused(&error);
+        }
     }
     if options.restore.dry_run {
         print_result(
@@ -73,7 +85,12 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     );
     let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
     progress.clear();
-    let mut summary = summary.inspect_err(|error| report_denial(&connection, error))?;
+    let mut summary = summary.inspect_err(|error| {
+        report_denial(&connection, error);
+        if is_repair {
+            alternative.report_if_refused(error);
+        }
+    })?;
     summary.elapsed = began.elapsed();
     print_result(
         options.output.json,

@@ -117,7 +117,7 @@ async fn open_source(
         &options.filter,
     )
     .await?;
-    options.stream.keep_old = source.keep_old(&arguments.restore);
+    options.stream.keep_old = source.keep_old(arguments.restore.keep_old.as_deref());
     Ok((options, source))
 }
 

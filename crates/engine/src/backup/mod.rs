@@ -6,6 +6,7 @@
 // The jobs.
 mod compare;
 mod consumer_restore;
+mod keep_newer;
 mod plan;
 mod republish;
 mod restore;
@@ -24,8 +25,10 @@ mod reservations;
 mod restore_job;
 mod restore_marker;
 mod sizes;
+mod stream_backup;
 mod subject_guard;
 mod summary;
+mod undo;
 
 pub use account_progress::AccountProgress;
 #[doc(hidden)]
@@ -33,9 +36,10 @@ pub use blocking::ChunkReader;
 pub(crate) use blocking::run_blocking;
 pub use compare::missing_messages::MissingMessages;
 #[doc(hidden)]
-pub use consumer_restore::{ConsumerAction, ConsumerPlan, ConsumerRequest};
+pub use consumer_restore::{ConsumerAction, ConsumerPlan, ConsumerRequest, Reload};
 pub use delete_stream::delete_stream;
 pub use error::{BackupError, Result};
+pub use keep_newer::{plan_account_with, plan_restore_with};
 pub use options::{
     AccountOptions, AccountRestoreOptions, BackupOptions, IfExists, NewerMessages, RestoreOptions,
 };
@@ -48,14 +52,13 @@ pub use plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use plan::missing_permissions::MissingPermissions;
 pub use plan::placement::PLACEMENT_PROBE_PREFIX;
 pub(crate) use plan::plan_account::plan_account_offline;
-pub use plan::plan_account::{AccountPlan, plan_account, plan_account_with};
+pub use plan::plan_account::{AccountPlan, plan_account};
 pub use plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
-pub use plan::plan_stream::{plan_restore, plan_restore_into, plan_restore_with};
+pub use plan::plan_stream::{plan_restore, plan_restore_into};
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 pub use plan::restore_plan::{Action, ExistingStream, RestorePlan};
 
 pub(crate) use plan::room::describe_system_shortages;
-pub use plan::stream_backup::StreamBackup;
 pub(crate) use plan::surviving_copies::Survivor;
 #[doc(hidden)]
 pub use plan::surviving_upstreams::{Misfit, find_misfits};
@@ -64,9 +67,10 @@ pub use plan::target_account::TargetAccount;
 pub(crate) use plan::upstream_state::UpstreamState;
 pub use progress::Progress;
 #[doc(hidden)]
-pub use republish::{RepublishOptions, RepublishSummary, republish};
+pub use republish::{BucketKind, RepublishOptions, RepublishSummary, Undo, ValueCounts, republish};
 pub(crate) use reservations::Reservations;
-pub(crate) use restore::replace::path_next_to;
+#[doc(hidden)]
+pub use restore::replace::path_next_to;
 pub(crate) use restore::restore_account::restore_streams_of;
 pub use restore::restore_account::{AccountRestoreSummary, restore_account};
 pub(crate) use restore::restore_stream::RestoreTarget;
@@ -93,5 +97,6 @@ pub use save::changes::limits::{Excess, RoundLimits};
 pub use save::changes::losses::Loss;
 #[doc(hidden)]
 pub use save::changes::recovery::Regained;
+pub use stream_backup::StreamBackup;
 pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
 pub use summary::{BackupSummary, RestoreSummary};

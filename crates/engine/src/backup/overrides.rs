@@ -96,7 +96,7 @@ fn limit_of(config: &Map<String, Value>, field: &str) -> Option<u64> {
 }
 
 /// What a backup contains, for the comparison with limits.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct StoredAmount {
     pub(super) messages: u64,
     pub(super) bytes: u64,

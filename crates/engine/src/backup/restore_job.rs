@@ -1,5 +1,7 @@
 //! The restore of one stream: its inputs, and the signal that stops it.
 
+use std::path::Path;
+
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 use tokio::sync::Mutex;
@@ -7,9 +9,10 @@ use tokio::sync::Mutex;
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::options::RestoreOptions;
+use super::plan::kept_stream::MergedRestore;
 use super::plan::restore_plan::RestorePlan;
-use super::plan::stream_backup::StreamBackup;
 use super::reservations::Reservations;
+use super::stream_backup::StreamBackup;
 use crate::jetstream::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
@@ -62,6 +65,25 @@ impl RestoreJob<'_> {
             plan,
             stop: self.stop.clone().boxed().shared(),
             ..*self
+        }
+    }
+
+    /// Merges the backup with the stream that it replaces: see [`RestorePlan::merge`].
+    pub(super) async fn merge_newer(&self, saved: Option<&Path>) -> Result<Option<MergedRestore>> {
+        if self.plan.newer.keeps_stream {
+            self.progress.phase("reading", None);
+        }
+        let overrides = &self.options.overrides;
+        self.plan
+            .merge(self.connection, self.backup, saved, overrides)
+            .await
+    }
+
+    /// Returns the job that uploads a merged restore, or the same job without one.
+    pub(super) fn with_merged<'a>(&'a self, merged: Option<&'a MergedRestore>) -> RestoreJob<'a> {
+        RestoreJob {
+            backup: merged.map_or(self.backup, |merged| &merged.backup),
+            ..self.with_plan(merged.map_or(self.plan, |merged| &merged.plan))
         }
     }
 

@@ -102,15 +102,20 @@ impl ConnectOptions {
 
     /// Returns a command for a backup, between backticks, and the variable that it needs.
     pub(super) fn command(&self, command: &str, backup: &Path) -> String {
+        self.command_with(command, &[absolute(backup)])
+    }
+
+    /// Like [`Self::command`], with any arguments.
+    pub(super) fn command_with(&self, command: &str, arguments: &[String]) -> String {
         // The variable would take precedence over the context.
         let unset = if self.has("--server") {
             ""
         } else {
             "NATS_URL= "
         };
-        let mut line = format!("`{unset}lifeboat {command} {}", quote(&absolute(backup)));
-        for word in self.words() {
-            line.extend([" ", &quote(&word)]);
+        let mut line = format!("`{unset}lifeboat {command}");
+        for word in arguments.iter().chain(&self.words()) {
+            line.extend([" ", &quote(word)]);
         }
         match self.secret_variable {
             Some(variable) => format!("{line}` (with the secret in {variable})"),

@@ -156,6 +156,12 @@ impl Connection {
         (self.options).command("restore stream --if-exists replace", backup)
     }
 
+    /// Like [`Self::restore_command`], for any command and arguments.
+    #[doc(hidden)]
+    pub fn command_line(&self, command: &str, arguments: &[String]) -> String {
+        self.options.command_with(command, arguments)
+    }
+
     /// Waits until there has been no connection for 30 seconds, which is longer than an election or a restart
     /// takes.
     pub async fn wait_unreachable(&self) -> RequestError {

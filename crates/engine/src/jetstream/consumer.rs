@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use std::time::Duration;
+
+use lifeboat_archive::time_text;
+use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -12,6 +16,9 @@ use super::stream::{ClusterInfo, ConfigResponse};
 use lifeboat_archive::model::{
     SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
 };
+
+/// The pauses with which a consumer is woken. The second is for a slow link, over which the first arrives after its end.
+const LAST_PAUSES_NS: [i64; 2] = [100_000_000, 3_000_000_000];
 
 /// The configuration and state of a consumer, as reported by its leader.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -133,6 +140,46 @@ impl Connection {
     pub(crate) async fn move_consumer(&self, stream: &str, name: &str, next: u64) -> Result<()> {
         let call = format!("CONSUMER.RESET.{stream}.{name}");
         self.command(&call, &json!({ "seq": next })).await
+    }
+
+    /// Ends the pause of a consumer, which lasts until `end_ns` by the clock of its server.
+    ///
+    /// A server that just removes a pause leaves a push consumer asleep until the next publish (measured on 2.15.1). A pause
+    /// that runs out wakes it.
+    pub(crate) async fn resume_consumer(
+        &self,
+        stream: &str,
+        name: &str,
+        end_ns: i64,
+    ) -> Result<()> {
+        let call = format!("CONSUMER.PAUSE.{stream}.{name}");
+        let mut end_ns = end_ns;
+        let mut remaining_ns = self.pause_until(&call, end_ns).await?;
+        for wait_ns in LAST_PAUSES_NS {
+            end_ns = end_ns - remaining_ns + wait_ns;
+            remaining_ns = self.pause_until(&call, end_ns).await?;
+            if remaining_ns > 0 {
+                pause_for(Duration::from_nanos(
+                    (remaining_ns + wait_ns).unsigned_abs(),
+                ))
+                .await;
+                break;
+            }
+        }
+        self.command(&call, &json!({})).await
+    }
+
+    /// Returns the nanoseconds that remain of the pause.
+    async fn pause_until(&self, call: &str, end_ns: i64) -> Result<i64> {
+        #[derive(Deserialize)]
+        struct Pause {
+            #[serde(default)]
+            pause_remaining: i64,
+        }
+        let pause: Pause = self
+            .call(call, &json!({ "pause_until": time_text(Some(end_ns)) }))
+            .await?;
+        Ok(pause.pause_remaining.clamp(0, end_ns))
     }
 
     pub(crate) async fn remove_consumer(&self, stream: &str, name: &str) -> Result<()> {

@@ -73,7 +73,7 @@ impl Connection {
         Ok(messages)
     }
 
-    async fn raw_client(&self) -> Result<RawClient> {
+    pub(super) async fn raw_client(&self) -> Result<RawClient> {
         let mut known = self.cache().raw_client.lock().await;
         match &*known {
             Some(Ok(client)) if !client.is_closed() => return Ok(client.clone()),

@@ -40,6 +40,7 @@ mod reachability;
 mod recall;
 mod response;
 mod restore;
+mod route;
 mod server_pool;
 mod settings;
 mod size_bounds;
@@ -88,6 +89,7 @@ pub use push_consumer::PushSubscription;
 #[doc(hidden)]
 pub use reachability::ServerComparison;
 pub use restore::{RestoreTransfer, RestoreTuning};
+pub(crate) use route::Route;
 pub use settings::ConnectSettings;
 pub(crate) use size_bounds::{ITEMS_PER_PAGE, KnownSizes};
 pub use snapshot::{Snapshot, SnapshotOptions};

@@ -10,6 +10,7 @@ use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
 use super::task::Invocation;
 use crate::audit::{Backup, SavedSystem};
+use crate::backup::MESSAGE_ARCHIVES_SINCE;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::model::group_by_upstreams;
@@ -17,7 +18,7 @@ use lifeboat_archive::offline::is_mirror;
 
 const RESTORE: [&str; 2] = [
     "Restore",
-    ". Consumers return to their positions in the backup. What a stream has now is saved first, and its newer messages stay.",
+    ". What a stream has now is saved first. It keeps its settings, its consumers and its newer messages.",
 ];
 const DRY_RUN: [&str; 2] = [
     "Run the restore with --dry-run first, and follow what it says about",
@@ -49,7 +50,7 @@ impl Draft<'_> {
             // A number is that of the account's point, not of the system's.
             match commands
                 .system_of(&backup.path)
-                .filter(|_| at.parse::<u64>().is_err())
+                .filter(|_| at.parse::<u64>().is_err() && !self.leaves_memory(key))
             {
                 Some(saved) => by_system
                     .entry((&saved.location, at))
@@ -263,6 +264,10 @@ impl Draft<'_> {
         let mut step = self
             .step_for(Action::Restore, RESTORE, &[key])
             .repeated(WHILE_LEADERLESS);
+        if self.leaves_memory(key) {
+            words.extend(option_words("--set", "storage=file"));
+            step.add_sentence("It gets file storage, because its servers would restore a stream in memory without the messages. Clients that declare it have to name that storage too.");
+        }
         let config = self.findings[key].config(self.situation, key);
         if (config.into_iter().flat_map(UpstreamName::all_of)).any(|one| one.api.is_some()) {
             step.text.push_str(" Exit code 12 can say that its upstream in another account is unknown. Then continue: a triage with both logins compares the messages that the stream still has, and lists the others as not checked.");
@@ -273,6 +278,17 @@ impl Draft<'_> {
             &key.account,
             Invocation::new(&["restore", "stream"], &words),
         )
+    }
+
+    /// Whether a running stream is in memory, and its servers can't restore it there. A restore changes its storage only if asked to.
+    fn leaves_memory(&self, key: &StreamKey) -> bool {
+        let seen = self.situation.seen(key);
+        seen.is_some_and(|seen| seen.info.settings().is_in_memory())
+            && !self
+                .situation
+                .observed
+                .last
+                .has_replica_on(key, &MESSAGE_ARCHIVES_SINCE)
     }
 
     /// A mirror has to fit its upstream, so its restore can't keep its newer messages.

@@ -149,3 +149,23 @@ async def one_message_is_put_back(path: Path, version: str) -> None:
             (await servers.run(command)).expect(0)
         assert (await carts.get("alice")).value == b"2 books"
         assert await consume(shop, "ORDERS", 2) == payloads[1:]
+
+
+async def keys_and_objects_are_put_back(path: Path, version: str) -> None:
+    page = "emergency/keys"
+    keys = read_commands(page, "Restore keys")[0]
+    [objects] = read_commands(page, "Restore objects")
+    async with shop_servers(path, version) as servers:
+        js = (await start(servers)).client.jetstream()
+        shop = await js.create_key_value(bucket="shop")
+        files = await js.create_object_store("files")
+        await shop.put("carts.alice", b"2 books")
+        await files.put("invoice.pdf", b"paid")
+        await servers.expect(0, f"backup account nightly {SHOP}")
+        await shop.delete("carts.alice")
+        await files.delete("invoice.pdf")
+        for command in (keys, objects):
+            command = command.replace("/backups/", "").replace("prod", "shop")
+            (await servers.run(command)).expect(0)
+        assert (await shop.get("carts.alice")).value == b"2 books"
+        assert (await files.get("invoice.pdf")).data == b"paid"

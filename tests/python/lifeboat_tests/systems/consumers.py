@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from nats.aio.msg import Msg
+
 from lifeboat_tests.advice.fixtures import (
     SHOP,
     add_worker,
@@ -13,6 +15,8 @@ from lifeboat_tests.advice.fixtures import (
     start,
 )
 from lifeboat_tests.systems.newer import VERSIONS, stored
+from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.present import expect_idle
 
 RESTORE = f"restore consumer b worker {SHOP}"
 
@@ -84,3 +88,71 @@ async def consumer_of_a_queue_is_created_but_never_replaced(path: Path) -> None:
             await shop.api("CONSUMER.DELETE.JOBS.worker")
             await servers.expect(0, RESTORE)
             assert await consume(shop, "JOBS", 3) == jobs[2:]
+
+
+async def subscribed_worker_gets_only_what_it_had_not_finished(path: Path) -> None:
+    received = []
+
+    async def work(message: Msg) -> None:
+        received.append(message.data.decode())
+        await message.ack_sync()
+
+    async def expect_received(payloads: list[str]) -> None:
+        assert received == payloads
+
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        await shop.client.subscribe("deliver", cb=work)
+        await add_worker(shop, "ORDERS", deliver_subject="deliver")
+        payloads = await shop.publish("ORDERS", 200)
+        await expect_idle(shop, "ORDERS")
+        await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+        await shop.api("CONSUMER.DELETE.ORDERS.worker")
+        payloads += await shop.publish("ORDERS", 3)
+
+        await servers.expect(0, RESTORE)
+        await until(lambda: expect_received(payloads), 10)
+        await add_worker(shop, "ORDERS", deliver_subject="deliver")
+
+
+async def consumer_of_new_messages_keeps_its_definition(path: Path) -> None:
+    for version in VERSIONS:
+        async with shop_servers(path / version, version) as servers:
+            shop = await start(servers)
+            await shop.create("ORDERS")
+            await add_worker(shop, "ORDERS", "other")
+            payloads = await shop.publish("ORDERS", 3)
+            await add_worker(shop, "ORDERS", deliver_policy="new")
+            await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            await shop.api("CONSUMER.DELETE.ORDERS.worker")
+            await servers.expect(0, RESTORE)
+            await add_worker(shop, "ORDERS", deliver_policy="new")
+
+            await shop.api("CONSUMER.DELETE.ORDERS.worker")
+            await shop.api("STREAM.MSG.DELETE.ORDERS", {"seq": 1})
+            payloads += await shop.publish("ORDERS", 2)
+            await consume(shop, "ORDERS", 3, "other")
+            if version == VERSIONS[1]:
+                await servers.expect(15, RESTORE, "--reload-stream", "--sequence 4")
+            await servers.expect(0, f"{RESTORE} --reload-stream")
+            await add_worker(shop, "ORDERS", deliver_policy="new")
+            assert await consume(shop, "ORDERS", 2) == payloads[3:]
+            assert await consume(shop, "ORDERS", 1, "other") == payloads[4:]
+            assert await shop.read("ORDERS") == payloads[1:]
+
+
+async def position_comes_from_before_the_consumer_began_again(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 9)
+        for finished in (8, 2):
+            await shop.api("CONSUMER.DELETE.ORDERS.worker")
+            await add_worker(shop, "ORDERS")
+            await consume(shop, "ORDERS", finished)
+            await servers.expect(0, f"backup account --repo repo {SHOP}")
+
+        restore = f"restore consumer ORDERS worker --repo repo {SHOP}"
+        await servers.expect(0, f"{restore} --if-exists replace")
+        assert await consume(shop, "ORDERS", 1) == payloads[8:]

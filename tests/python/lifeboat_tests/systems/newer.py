@@ -62,11 +62,12 @@ async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
             newer = await stored(shop, "ORDERS")
 
             await servers.expect(12, f"{REPLACE} --dry-run", "by 3 newer messages")
-            await servers.expect(0, KEEP, "kept 3 newer messages", "worker up to 2")
+            await servers.expect(0, KEEP, "keeps 3 newer messages")
             assert await stored(shop, "ORDERS") == saved + newer
             await servers.expect(0, KEEP)
             assert await stored(shop, "ORDERS") == saved + newer
-            assert await consume(shop, "ORDERS", 5) == payloads[4:]
+            unfinished = {*payloads[4:6], payloads[-1]}
+            assert set(await consume(shop, "ORDERS", 3)) == unfinished
             await shop.wait_for("COPY", await shop.publish("ORDERS", 1))
 
 
@@ -92,7 +93,7 @@ async def stream_that_began_again_follows_its_backup(path: Path) -> None:
             assert kept == [{k: v for k, v in m.items() if k != "seq"} for m in newer]
 
 
-async def old_disk_adds_only_what_came_after_its_return(path: Path) -> None:
+async def old_disk_keeps_its_messages_and_gets_the_later_ones(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop, disk = await start(servers), servers.directory / "n1"
         await shop.create("ORDERS")
@@ -101,7 +102,7 @@ async def old_disk_adds_only_what_came_after_its_return(path: Path) -> None:
         shutil.copytree(disk, path / "old")
         shop = await start(servers)
         await shop.api("STREAM.MSG.DELETE.ORDERS", {"seq": 2})
-        payloads = [payloads[0], *payloads[2:], *await shop.publish("ORDERS", 3)]
+        payloads += await shop.publish("ORDERS", 3)
         await servers.expect(0, f"backup stream ORDERS b {SHOP}")
         servers.kill(wipe=".")
         (path / "old").rename(disk)
@@ -109,7 +110,7 @@ async def old_disk_adds_only_what_came_after_its_return(path: Path) -> None:
         payloads += await shop.publish("ORDERS", 5)
 
         await servers.expect(0, f"{REPLACE} --dry-run", "by 5 newer messages")
-        await servers.expect(0, KEEP, "had removed or overwritten 1 message")
+        await servers.expect(0, KEEP, "gets 3 messages of the backup back")
         assert await shop.read("ORDERS") == payloads
 
 
@@ -148,7 +149,7 @@ async def limits_evict_the_oldest_or_refuse_the_restore(path: Path) -> None:
             newer = await shop.publish("ORDERS", 3)
 
             if discard == "old":
-                await servers.expect(0, KEEP, "evicted the oldest 2 messages")
+                await servers.expect(0, KEEP, "evict the oldest 2 messages")
                 assert await shop.read("ORDERS") == saved[2:] + newer
             else:
                 await servers.expect(15, KEEP, "no room for 2 messages")
@@ -213,7 +214,7 @@ async def republished_messages_are_added_once(path: Path) -> None:
             numbers = [int(text.split("Number: ")[1].split()[0]) for text in texts]
             assert numbers == [3, 23, *(n for n in range(30) if n % 20 != 3)]
 
-            await servers.expect(0, KEEP, "kept 1 newer message")
+            await servers.expect(0, KEEP, "gets 0 messages of the backup back")
             assert len(await stored(shop, "ORDERS")) == 41
 
 

@@ -8,8 +8,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{Lookup, ReadAhead};
 use lifeboat_archive::Sequences;
-
-const ROLLUP_HEADER: &str = "Nats-Rollup";
+use lifeboat_archive::model::effects::Rollup;
 
 /// Returns the missing messages whose subject, or stream, now begins with a later rollup.
 pub(super) async fn find_rolled_up(job: &RestoreJob<'_>, missing: Sequences) -> Result<Sequences> {
@@ -33,8 +32,8 @@ pub(super) async fn find_rolled_up(job: &RestoreJob<'_>, missing: Sequences) -> 
     let reading = connection.look_up(stream, &lookups, &mut read_ahead, |index, first| {
         let (subject, _) = lookups[index];
         let first = first.filter(|first| first.sequence > last);
-        let scope = first.as_ref().and_then(|first| first.header(ROLLUP_HEADER));
-        if scope.is_some_and(|scope| subject != ">" || scope.eq_ignore_ascii_case("all")) {
+        let scope = first.as_ref().and_then(|first| Rollup::of(&first.headers));
+        if scope.is_some_and(|scope| subject != ">" || scope == Rollup::Stream) {
             rolled_up.extend(&subjects[subject]);
         }
     });

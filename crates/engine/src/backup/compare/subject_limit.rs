@@ -9,7 +9,7 @@ use lifeboat_archive::Sequences;
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
-use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 
 /// Returns those of the `missing` messages whose subject has `limit` newer ones in the backup.
 pub(super) async fn find_superseded(

@@ -4,21 +4,20 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 
+use super::placement::{Placement, Site, Start};
+use super::reload::Reload;
 use crate::backup::Baseline;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
-use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::ask_about_history;
 use crate::jetstream::{Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, StreamInfo};
-use lifeboat_archive::Consumer;
-use lifeboat_archive::model::config::config_to_create;
+use lifeboat_archive::model::config::ConsumerConfig;
 use lifeboat_archive::model::continuity::{Parting, Relation};
-use lifeboat_archive::model::{count, did_you_mean};
-
-type Config = Map<String, Value>;
+use lifeboat_archive::model::{consumer_differences, count, did_you_mean, filter_patterns};
+use lifeboat_archive::{Consumer, ConsumerState, Sequences};
 
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
@@ -29,8 +28,10 @@ pub struct ConsumerRequest<'a> {
     pub if_exists: IfExists,
     /// The first sequence to deliver, in place of the saved position.
     pub next_sequence: Option<u64>,
-    /// The ack floor that a restore point has kept. The saved consumer is beyond it if it was created again and has skipped messages.
+    /// The ack floor that a restore point has kept. It is that from before the loss if a client has created the consumer again.
     pub recorded_floor: Option<u64>,
+    /// Whether to restore the stream with the consumer, if only that keeps its definition.
+    pub may_reload: bool,
 }
 
 #[doc(hidden)]
@@ -43,6 +44,8 @@ pub enum ConsumerAction {
     Move,
     /// The existing consumer is deleted first.
     Replace,
+    /// The stream is replaced by itself, with the consumer added.
+    Reload,
     Skip,
 }
 
@@ -56,41 +59,17 @@ pub struct ConsumerPlan {
     /// The first sequence that it delivers. A work queue delivers all of its jobs.
     pub next_sequence: Option<u64>,
     pub obstacles: Vec<String>,
+    /// What it does not receive, in sentences.
+    pub missing: Vec<String>,
     pub notes: Vec<String>,
+    /// The caller executes it, for [`ConsumerAction::Reload`].
+    #[serde(skip)]
+    pub reload: Option<Reload>,
     #[serde(skip)]
     pub(super) saved: Placement,
     /// The way back from a replacement.
     #[serde(skip)]
     pub(super) existing: Option<Placement>,
-}
-
-/// How a consumer gets to a position.
-#[derive(Debug, Clone)]
-pub(super) struct Placement {
-    pub(super) config: Config,
-    /// The sequence to move it to after its creation.
-    pub(super) move_to: Option<u64>,
-}
-
-impl Placement {
-    /// A move keeps the configuration, so clients can still declare the consumer as they did.
-    fn new(config: &Config, next_sequence: Option<u64>, can_move: bool) -> Self {
-        let mut config = config_to_create(config);
-        let starts_at_first = config
-            .get("deliver_policy")
-            .is_none_or(|policy| policy == "all");
-        let move_to = match next_sequence {
-            Some(next) if starts_at_first && (can_move || next == 1) => can_move.then_some(next),
-            Some(next) => {
-                config.remove("opt_start_time");
-                config.insert(String::from("deliver_policy"), json!("by_start_sequence"));
-                config.insert(String::from("opt_start_seq"), json!(next));
-                None
-            }
-            None => None,
-        };
-        Self { config, move_to }
-    }
 }
 
 /// What the servers report.
@@ -100,11 +79,17 @@ struct Target {
     /// Not set if the messages could not be read.
     relation: Option<Relation>,
     can_move: bool,
+    /// The jobs of the backup that waited for the consumer, and that an interest stream no longer has.
+    dropped_jobs: u64,
 }
 
 impl Target {
-    async fn read(connection: &Connection, backup: &StreamBackup, name: &str) -> Result<Self> {
-        let stream = backup.stream();
+    async fn read(
+        connection: &Connection,
+        backup: &StreamBackup,
+        saved: &Consumer,
+    ) -> Result<Self> {
+        let (stream, name) = (backup.stream(), saved.name.as_str());
         let failed = || BackupError::request(format!("reading stream {stream} and its consumers"));
         let info = match connection.leader_info(stream).await {
             Err(error) if error.is_stream_not_found() => {
@@ -127,6 +112,15 @@ impl Target {
             });
         }
 
+        let mut dropped_jobs = 0;
+        if info.settings().is_interest() {
+            let mut jobs = find_waiting(backup, saved).await?;
+            let waiting = jobs.len();
+            jobs.remove_range(info.state.last_seq.saturating_add(1)..);
+            let stored = connection.stored_among(stream, jobs, u64::MAX).await;
+            dropped_jobs = waiting - stored.map_err(failed())?.len();
+        }
+
         let saved = backup.clone();
         let baseline =
             run_blocking(move || Baseline::of_backup(&saved.files, saved.scan, &saved.consumers))
@@ -141,6 +135,7 @@ impl Target {
                 .into_iter()
                 .find(|consumer| consumer.name == name),
             stream: info,
+            dropped_jobs,
         })
     }
 }
@@ -157,42 +152,45 @@ impl ConsumerPlan {
         Box::pin(async move {
             let backup = StreamBackup::open(request.directory).await?;
             let saved = find_consumer(&backup, request.name)?;
-            let target = Target::read(connection, &backup, request.name).await?;
+            let target = Target::read(connection, &backup, saved).await?;
             Ok(Self::decide(saved, &target, request))
         })
     }
 
     fn decide(saved: &Consumer, target: &Target, request: ConsumerRequest<'_>) -> Self {
-        let settings = target.stream.settings();
-
-        let recorded_next = request
-            .recorded_floor
-            .map_or(u64::MAX, |floor| floor.saturating_add(1));
-        let saved_next = saved.next_sequence().min(recorded_next);
+        let site = Site {
+            first_sequence: target.stream.state.first_seq,
+            last_sequence: target.stream.state.last_seq,
+            can_move: target.can_move,
+        };
         let next_sequence =
-            (!settings.is_work_queue()).then(|| request.next_sequence.unwrap_or(saved_next));
-        let placement = Placement::new(&saved.config, next_sequence, target.can_move);
+            (!target.stream.settings().is_work_queue()).then(|| find_next(saved, request));
+        // A consumer that has delivered nothing can lack its start in the backup.
+        let delivered = saved.state.delivered;
+        let can_have_moved = target.can_move && delivered.stream > 0;
+        let is_unused = delivered.consumer == 0 && !can_have_moved && !saved.starts_at_end();
+        let is_at_start =
+            is_unused && next_sequence == Some(saved.next_sequence()) && target.consumer.is_none();
+        let placement = Placement::new(&saved.config, next_sequence.filter(|_| !is_at_start), site);
         let existing = target.consumer.as_ref().map(|consumer| {
             let next = consumer.ack_floor.stream.saturating_add(1);
-            Placement::new(&consumer.config, Some(next), target.can_move)
+            Placement::new(&consumer.config, Some(next), site)
         });
-        let action = match &existing {
-            None => ConsumerAction::Create,
-            Some(_) if request.if_exists == IfExists::Skip => ConsumerAction::Skip,
-            Some(existing)
-                if placement.move_to.is_some() && existing.config == placement.config =>
-            {
-                ConsumerAction::Move
-            }
-            Some(_) => ConsumerAction::Replace,
-        };
+        let action = choose_action(&placement, existing.as_ref(), request);
 
+        let stream = target.stream.name().to_owned();
+        let reloaded_at = next_sequence.filter(|_| action == ConsumerAction::Reload);
         let mut plan = Self {
-            stream: target.stream.name().to_owned(),
+            reload: reloaded_at.map(|next| Reload {
+                stream: stream.clone(),
+                consumer: placed_at(saved, next),
+            }),
+            stream,
             consumer: saved.name.clone(),
             action,
             next_sequence,
             obstacles: Vec::new(),
+            missing: Vec::new(),
             notes: Vec::new(),
             saved: placement,
             existing,
@@ -201,9 +199,34 @@ impl ConsumerPlan {
             plan.obstacles
                 .extend(plan.find_conflict(target, request.if_exists));
             plan.obstacles.extend(plan.find_misplacement(target));
+            plan.obstacles
+                .extend(plan.find_unasked_rewrite(target, request));
             plan.add_notes(saved, target);
         }
         plan
+    }
+
+    /// Returns the start sequence that the definition gets.
+    fn rewritten_start(&self) -> Option<u64> {
+        match self.saved.start {
+            Start::Rewritten(next) if self.action != ConsumerAction::Reload => Some(next),
+            Start::Rewritten(_) | Start::Declared | Start::AtEnd(_) | Start::Moved(_) => None,
+        }
+    }
+
+    /// Where servers can move other consumers, users do not expect that a service can't start afterwards.
+    fn find_unasked_rewrite(
+        &self,
+        target: &Target,
+        request: ConsumerRequest<'_>,
+    ) -> Option<String> {
+        let next = self.rewritten_start()?;
+        (target.can_move && request.next_sequence.is_none()).then(|| {
+            format!(
+                "servers can't move a consumer with its deliver_policy; pass --reload-stream to keep its definition, which blocks \
+                 publishers for the time of a restore, or --sequence {next} to give it a start sequence, after which its clients have to bind to it"
+            )
+        })
     }
 
     fn find_conflict(&self, target: &Target, if_exists: IfExists) -> Option<String> {
@@ -244,9 +267,15 @@ impl ConsumerPlan {
 
     fn add_notes(&mut self, saved: &Consumer, target: &Target) {
         let (settings, state) = (target.stream.settings(), target.stream.state);
+        if target.dropped_jobs > 0 {
+            self.missing.push(format!(
+                "the interest stream has dropped or finished {} that waited for this consumer in the backup; `lifeboat republish` adds them",
+                count(target.dropped_jobs, "job")
+            ));
+        }
         if settings.is_interest() && target.consumer.is_none() {
             self.notes.push(String::from(
-                "an interest stream drops the jobs of a deleted consumer, unless another consumer waits for them; `lifeboat republish` adds those that the backup has",
+                "an interest stream keeps no jobs for a deleted consumer, so it does not receive those that no other consumer has waited for",
             ));
         }
         let Some(next) = self.next_sequence else {
@@ -258,12 +287,85 @@ impl ConsumerPlan {
                 count(state.first_seq - next, "sequence")
             ));
         }
-        if self.saved.config.get("deliver_policy") != saved.config.get("deliver_policy") {
+        if saved.state.delivered.stream >= next
+            && next == saved.next_sequence()
+            && self.reload.is_none()
+        {
             self.notes.push(format!(
-                "it gets the start sequence {next} in its configuration, so its clients have to bind to it: servers reject a declaration with another start"
+                "message {next} was unacknowledged, so the consumer also repeats those after it, up to sequence {}",
+                saved.state.delivered.stream
+            ));
+        }
+        if self.rewritten_start().is_some() {
+            self.notes.push(format!(
+                "it gets the start sequence {next} in its configuration, so its clients have to bind to it: servers reject a declaration with another start; --reload-stream avoids that"
             ));
         }
     }
+}
+
+/// Returns the messages of the backup that a consumer had not finished.
+async fn find_waiting(backup: &StreamBackup, consumer: &Consumer) -> Result<Sequences> {
+    let (archive, filters) = (backup.archive.clone(), filter_patterns(&consumer.config));
+    let unfinished = consumer.unfinished(&backup.scan.live);
+    run_blocking(move || {
+        let mut waiting = Sequences::new();
+        archive.messages(Some(&unfinished), &mut |message| {
+            if filters.iter().any(|filter| filter.matches(message.subject)) {
+                waiting.insert(message.sequence);
+            }
+            Ok(())
+        })?;
+        Ok(waiting)
+    })
+    .await?
+}
+
+/// Returns the first sequence that the consumer had not acknowledged before its loss.
+fn find_next(saved: &Consumer, request: ConsumerRequest<'_>) -> u64 {
+    let start = ConsumerConfig::of(&saved.config).start_sequence();
+    let saved_next = match request.recorded_floor {
+        // The point is from after the consumer has begun again.
+        Some(floor) if floor > saved.state.delivered.stream => floor.saturating_add(1),
+        Some(floor) => saved.next_sequence().min(floor.saturating_add(1)),
+        None => saved.next_sequence(),
+    };
+    request
+        .next_sequence
+        .unwrap_or(saved_next.max(start.unwrap_or(1)))
+}
+
+fn choose_action(
+    placement: &Placement,
+    existing: Option<&Placement>,
+    request: ConsumerRequest<'_>,
+) -> ConsumerAction {
+    let has_same_definition = |existing: &Placement| {
+        let changes = consumer_differences(&placement.config, &existing.config);
+        changes.iter().all(|change| change.field == "pause_until")
+    };
+    match (existing, placement.start) {
+        (Some(_), _) if request.if_exists == IfExists::Skip => ConsumerAction::Skip,
+        (_, Start::Rewritten(_)) if request.may_reload => ConsumerAction::Reload,
+        (None, _) => ConsumerAction::Create,
+        (Some(existing), Start::Moved(_)) if has_same_definition(existing) => ConsumerAction::Move,
+        (Some(_), _) => ConsumerAction::Replace,
+    }
+}
+
+/// Keeps the saved state if it has this position, because that also has the single acknowledgements after it.
+fn placed_at(saved: &Consumer, next: u64) -> Consumer {
+    let mut consumer = saved.clone();
+    if next != saved.next_sequence() {
+        let mut position = saved.state.ack_floor;
+        position.stream = next - 1;
+        consumer.state = ConsumerState {
+            delivered: position,
+            ack_floor: position,
+            ..ConsumerState::default()
+        };
+    }
+    consumer
 }
 
 fn find_consumer<'a>(backup: &'a StreamBackup, name: &str) -> Result<&'a Consumer> {

@@ -1,183 +1,376 @@
-//! Builds a backup in memory that also has the newer messages of replaced streams.
+//! Carries out the steps of a merge.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::limits::{Additions, Limits};
-use super::selection::{Content, HistoryEnd, Selection, SelectionRules};
+use super::acknowledged::remove_acknowledged;
+use super::addition::Addition;
+use super::alignment::{Alignment, HistoryEnd};
+use super::consumers::{MergedConsumers, Side, complete_consumers};
+use super::content::Content;
+use super::copies::{CopiedMessages, Dropped};
+use super::counters;
+use super::placement::Placement;
+use super::progress::{History, Layout};
+use super::report::MergeReport;
+use super::selection::{Draft, Obstacle, Rules};
+use super::survivors::affected_subjects;
+use super::values::{count_deleted, find_fragments};
+use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::plan::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::{is_new_stream, model_of, refusal};
+use crate::continuity::own_time_ns;
+use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::continuity::Rules;
-use lifeboat_archive::model::count;
-use lifeboat_archive::{Message, Sequences, Supplement};
+use lifeboat_archive::model::effects::Meaning;
+use lifeboat_archive::{Consumer, Expiry, MessageTotals, Sequences, Supplement};
 
-/// The most consumers that a note names.
-const MAX_NAMED: usize = 10;
-
-/// What a merge has done with the messages of the replaced streams.
-#[derive(Debug, Default)]
-pub(crate) struct MergeReport {
-    kept: u64,
-    /// The new sequence of the first message that could not keep its own.
-    renumbered_from: Option<u64>,
-    outdated: u64,
-    sourced: u64,
-    evicted: u64,
-    /// The messages that each consumer had acknowledged in the replaced stream, and is behind of in the backup.
-    repeats: BTreeMap<String, u64>,
+/// What a merge produces.
+#[derive(Debug, Clone)]
+pub(crate) struct MergeRequest {
+    pub(crate) stream: String,
+    /// That of the restored stream.
+    pub(crate) config: Map<String, Value>,
+    /// If set, the backup adds no message, and its consumer with this name replaces the live one.
+    pub(crate) only_consumer: Option<String>,
 }
 
 pub(crate) struct Merge {
+    request: MergeRequest,
+    rules: Rules,
+    saved_config: Map<String, Value>,
+    saved_rules: Rules,
+    /// The result so far.
     backup: StreamBackup,
-    end: HistoryEnd,
-    rules: SelectionRules,
-    limits: Limits,
     supplement: Supplement,
-    additions: Additions,
-    report: MergeReport,
+    end: HistoryEnd,
+    reports: Vec<MergeReport>,
 }
 
 impl Merge {
-    /// `config` is that of the restored stream. The newer messages wait in a nameless file in `scratch`.
-    pub(crate) fn begin(
-        backup: StreamBackup,
-        config: &Map<String, Value>,
+    /// The newer messages wait in a nameless file in `scratch`.
+    pub(crate) async fn begin(
+        mut backup: StreamBackup,
+        request: MergeRequest,
         scratch: &Path,
     ) -> Result<Self> {
-        let window = config.get("duplicate_window").and_then(Value::as_u64);
-        Ok(Self {
-            end: HistoryEnd {
-                last_sequence: backup.scan.last_sequence,
-                time_ns: backup.last_time_ns(),
-                settled_sequence: settled_sequence(&backup),
-            },
-            rules: SelectionRules {
-                has_sources: StreamConfig::of(config).has_sources(),
-                replaces_values: Rules::from_config(config).replaces_values(),
-                duplicate_window_ns: window.unwrap_or(0),
-            },
-            limits: Limits::of(config),
-            supplement: Supplement::create_in(scratch)?,
-            additions: Additions::default(),
-            report: MergeReport::default(),
-            backup,
+        let rules_of = |config: &Map<String, Value>| -> Result<Rules> {
+            Ok(Rules {
+                model: model_of(&request.stream, config)?,
+                expiry: Expiry::from_config(config),
+            })
+        };
+        let saved_config = backup.config()?.clone();
+        let (rules, saved_rules) = (rules_of(&request.config)?, rules_of(&saved_config)?);
+        let supplement = Supplement::create_in(scratch)?;
+        run_blocking(move || {
+            backup.consumers = complete_consumers(&backup, &saved_config)?;
+            backup.files.saved_consumers.clear();
+            Ok(Self {
+                end: HistoryEnd {
+                    last_sequence: backup.scan.last_sequence,
+                    time_ns: backup.last_time_ns(),
+                    settled_sequence: settled_sequence(&backup),
+                },
+                request,
+                rules,
+                saved_config,
+                saved_rules,
+                backup,
+                supplement,
+                reports: Vec::new(),
+            })
         })
+        .await?
     }
 
-    pub(crate) fn add(&mut self, replaced: &StreamBackup) -> Result<()> {
-        let selection = Selection::find(
-            content_of(&self.backup),
-            self.end,
-            content_of(replaced),
-            self.rules,
+    /// Adds the backup of a replaced stream. After killed replacements there are several, which come oldest first. Only the last one
+    /// `is_running`.
+    pub(crate) async fn add(
+        self,
+        connection: &Connection,
+        directory: &Path,
+        is_running: bool,
+    ) -> Result<Self> {
+        let stream = self.request.stream.clone();
+        let mut reports = Vec::new();
+        // Without the reports, a consumer at worst repeats a few messages.
+        if is_running && let Ok(list) = connection.list_consumers(&stream).await {
+            reports = list.infos;
+        }
+        let replaced = StreamBackup::open(directory).await?;
+        let (mut merge, replaced, alignment, copied) = run_blocking(move || -> Result<_> {
+            let (saved, live) = (Content::of(&self.backup), Content::of(&replaced));
+            let alignment = Alignment::find(saved, self.end, live, &self.rules.model)?;
+            let copied = CopiedMessages::read(live, &alignment, &self.request.config)?;
+            Ok((self, replaced, alignment, copied))
+        })
+        .await??;
+        let dropped = copied.find_dropped(connection, &merge.request.config).await;
+        let (merge, unclaimed) = run_blocking(move || -> Result<_> {
+            let addition = merge.place(&replaced, &alignment, &dropped)?;
+            let unclaimed = merge.absorb(&replaced, &reports, addition)?;
+            Ok((merge, unclaimed))
+        })
+        .await??;
+
+        // Most of them were acknowledged during the backup, and are gone by now.
+        if is_running && !unclaimed.is_empty() {
+            let stored = connection.stored_among(&stream, unclaimed, u64::MAX).await;
+            let stored =
+                stored.map_err(BackupError::request(format!("reading stream {stream}")))?;
+            if !stored.is_empty() {
+                return Err(refusal(&stream, Obstacle::DropsUnclaimed(stored.len())));
+            }
+        }
+        Ok(merge)
+    }
+
+    pub(crate) fn finish(self) -> (StreamBackup, Vec<MergeReport>) {
+        (self.backup, self.reports)
+    }
+
+    fn place(
+        &mut self,
+        replaced: &StreamBackup,
+        alignment: &Alignment,
+        dropped: &Dropped,
+    ) -> Result<Addition> {
+        let manifest = replaced.files.manifest.as_ref();
+        let created = manifest.and_then(|manifest| manifest.stream_created.as_deref());
+        let is_unrelated = alignment.common.is_empty() && is_new_stream(&self.backup, created);
+        let reuses_sequences =
+            alignment.has_parted || replaced.last_sequence() < self.end.last_sequence;
+        let mut end = self.end.last_sequence;
+        if alignment.has_parted {
+            // Saved consumers can have passed the sequences that only the index of the backup has.
+            end = end.max(self.backup.last_sequence());
+        }
+
+        let content = Content::of(replaced);
+        let mut placement = Placement::assign(
+            content,
+            alignment,
+            &dropped.messages,
+            end,
+            &mut self.supplement,
         )?;
-        self.append(replaced, &selection)?;
-        // Mirrors and clients rely on the last sequence. But sources copy their messages again, to the next sequences.
-        if !self.rules.has_sources {
-            self.end.last_sequence = self.end.last_sequence.max(replaced.last_sequence());
+        // Mirrors and clients rely on the last sequence. But a copy fills the next sequences from its upstreams again.
+        if !StreamConfig::of(&self.request.config).is_copy() {
+            placement.last_sequence = placement.last_sequence.max(replaced.last_sequence());
         }
         self.backup.archive = self.backup.archive.with_supplement(self.supplement.clone());
 
-        self.report.outdated += selection.outdated;
-        self.report.sourced += selection.sourced;
-        self.count_repeats(replaced, &selection);
-        Ok(())
+        let live = placement.up_to(u64::MAX);
+        Ok(Addition {
+            history: if reuses_sequences {
+                History::Parted
+            } else if is_unrelated {
+                History::Renewed
+            } else {
+                History::Continued
+            },
+            is_new: is_unrelated && reuses_sequences && alignment.earlier.is_empty(),
+            lacking: match self.request.only_consumer {
+                Some(_) => Sequences::new(),
+                None => &self.backup.scan.live - &live - &alignment.republished,
+            },
+            earlier: alignment.earlier.clone(),
+            replaceable: Sequences::new(),
+            report: MergeReport {
+                meaning: Some(self.rules.model.meaning),
+                newer: (&alignment.newer - &dropped.messages).len() + alignment.omitted.len(),
+                renumbered_from: placement.renumbered_from(),
+                copied_again: dropped.messages.len() - dropped.lost,
+                lost_copies: dropped.lost,
+                ..MergeReport::default()
+            },
+            placement,
+            live,
+        })
     }
 
-    fn append(&mut self, replaced: &StreamBackup, selection: &Selection) -> Result<()> {
-        if selection.has_begun_again(self.end) {
-            // Saved consumers can have passed the sequences that only the index of the backup has.
-            self.end.last_sequence = self.end.last_sequence.max(self.backup.last_sequence());
+    /// Returns the jobs of the replaced queue that no consumer waits for, which a server removes when it loads the queue.
+    fn absorb(
+        &mut self,
+        replaced: &StreamBackup,
+        reports: &[ConsumerInfo],
+        mut addition: Addition,
+    ) -> Result<Sequences> {
+        let live_consumers = self.live_consumers(replaced, reports, &mut addition.report)?;
+        let consumers = self.merge_consumers(&live_consumers, &addition)?;
+        addition.report.add_consumers(&consumers, &addition.lacking);
+        self.remove_outdated(&mut addition, &consumers.retained)?;
+        let unclaimed = addition.find_unclaimed(&consumers.retained, self.end.last_sequence);
+        match self.rules.model.meaning {
+            _ if self.request.only_consumer.is_some() => {}
+            Meaning::Counters => self.carry_totals(&mut addition)?,
+            Meaning::Keys | Meaning::Objects => {
+                let all = &addition.live | &addition.lacking;
+                addition.report.deleted =
+                    count_deleted(self.content(&all), self.end.last_sequence)?;
+            }
+            Meaning::Events | Meaning::Jobs => {}
         }
-        let added = &selection.newer | &selection.omitted;
-        replaced.archive.messages(Some(&added), &mut |message| {
-            let sequence = self.assign_sequence(message.sequence, selection);
-            let message = Message {
-                sequence,
-                ..*message
-            };
-            self.supplement.add(&message)?;
-            self.additions.add(&message);
-            self.backup.scan.live.insert(sequence);
-            self.report.kept += 1;
-            Ok(())
-        })?;
-        Ok(())
-    }
 
-    fn assign_sequence(&mut self, original: u64, selection: &Selection) -> u64 {
-        if selection.omitted.contains(original) {
-            return original;
-        }
-        let next = self.end.last_sequence.saturating_add(1);
-        let sequence = match self.rules.has_sources {
-            true => next,
-            false => next.max(original),
+        let (model, saved_model) = (&self.rules.model, &self.saved_rules.model);
+        let subjects = affected_subjects(self.content(&addition.live), [model, saved_model])?;
+        let draft = Draft {
+            subjects: (!model.keeps_fewer_per_subject(saved_model)).then_some(&subjects),
+            wanted: &(&addition.lacking & &consumers.retained),
+            ..self.draft(&addition)
         };
-        if sequence != original {
-            self.report.renumbered_from.get_or_insert(sequence);
-        }
-        self.end.last_sequence = sequence;
-        sequence
+        let selection = draft.select()?;
+        let selection = selection.map_err(|obstacle| refusal(&self.request.stream, obstacle))?;
+        addition.report.returned = selection.kept.intersection_len(&addition.lacking);
+        addition.report.left_out = selection.left_out;
+
+        let consumers = consumers.into_consumers(&selection.kept);
+        self.commit(selection.kept, consumers, addition.placement.last_sequence)?;
+        self.reports.push(addition.report);
+        Ok(unclaimed)
     }
 
-    fn count_repeats(&mut self, replaced: &StreamBackup, selection: &Selection) {
-        let floors = replaced.consumers.iter();
-        let floors = BTreeMap::from_iter(
-            floors.map(|consumer| (&consumer.name, consumer.state.ack_floor.stream)),
-        );
-        for saved in &self.backup.consumers {
-            let Some(&floor) = floors.get(&saved.name) else {
-                continue;
-            };
-            let acknowledged = |messages: &Sequences| messages.rank(floor);
-            let saved_floor = saved.state.ack_floor.stream;
-            let common =
-                acknowledged(&selection.common).saturating_sub(selection.common.rank(saved_floor));
-            if let repeats @ 1.. = common + acknowledged(&selection.newer) {
-                self.report.repeats.insert(saved.name.clone(), repeats);
+    fn live_consumers(
+        &self,
+        replaced: &StreamBackup,
+        infos: &[ConsumerInfo],
+        report: &mut MergeReport,
+    ) -> Result<Vec<Consumer>> {
+        let mut consumers = complete_consumers(replaced, replaced.config()?)?;
+        // A queue has removed what was acknowledged.
+        for info in infos
+            .iter()
+            .filter(|_| self.rules.model.meaning != Meaning::Jobs)
+        {
+            if let Some(consumer) = consumers
+                .iter_mut()
+                .find(|consumer| consumer.name == info.name)
+            {
+                report.add_repeats(&info.name, remove_acknowledged(consumer, info));
             }
         }
+        // The plan decides where the saved consumer of a copy continues, because it has compared that copy.
+        let serves_copy = |live: &Consumer| {
+            live.is_sourcing()
+                && self
+                    .backup
+                    .consumers
+                    .iter()
+                    .any(|saved| saved.name == live.name)
+        };
+        let replaced_name = self.request.only_consumer.as_ref();
+        consumers.retain(|live| Some(&live.name) != replaced_name && !serves_copy(live));
+        Ok(consumers)
     }
 
-    /// Applies the limits of the stream. Returns no backup if the replaced streams add nothing.
-    pub(crate) fn finish(mut self) -> Result<(Option<StreamBackup>, MergeReport)> {
-        if self.report.kept == 0 && self.end.last_sequence <= self.backup.last_sequence() {
-            return Ok((None, self.report));
-        }
+    fn merge_consumers(
+        &self,
+        consumers: &[Consumer],
+        addition: &Addition,
+    ) -> Result<MergedConsumers> {
+        let saved = Side {
+            config: &self.saved_config,
+            consumers: &self.backup.consumers,
+        };
+        let live = Side {
+            config: &self.request.config,
+            consumers,
+        };
+        let layout = Layout {
+            history: addition.history,
+            placement: &addition.placement,
+            live: &addition.live,
+            lacking: &addition.lacking,
+            saved_end: self.end.last_sequence,
+            is_queue: StreamConfig::of(live.config).is_queue(),
+        };
+        let all = &addition.live | &addition.lacking;
+        Ok(MergedConsumers::of(
+            saved,
+            live,
+            self.content(&all),
+            layout,
+        )?)
+    }
 
-        let replaced = (self.limits).find_replaced(content_of(&self.backup), &self.additions)?;
-        self.backup.scan.live -= replaced;
-        let (excess, totals) = self.limits.find_excess(content_of(&self.backup))?;
-        if self.limits.rejects_new && !excess.is_empty() {
-            return Err(BackupError::NotRestorable {
-                stream: self.backup.stream().to_owned(),
-                reasons: format!(
-                    "its limits have no room for {} of the backup beside the newer ones; raise max_msgs or max_bytes with --set",
-                    count(excess.len(), "message")
-                ),
-            });
+    /// An old disk has messages that the stream had overwritten, evicted or finished before the backup. They leave again.
+    fn remove_outdated(&self, addition: &mut Addition, retained: &Sequences) -> Result<()> {
+        if addition.earlier.is_empty() || addition.history != History::Parted {
+            return Ok(());
         }
-        self.report.evicted = excess.len();
+        let mut remaining = self.draft(addition).survivors(&self.rules)? & retained;
+        if self.rules.model.meaning == Meaning::Objects {
+            remaining -= find_fragments(self.content(&remaining), &addition.earlier)?;
+        }
+        let outdated = &addition.earlier - remaining;
+        addition.report.outdated = outdated.len();
+        addition.live -= outdated;
+        Ok(())
+    }
 
+    /// Appends an increment to each counter that has begun again.
+    fn carry_totals(&mut self, addition: &mut Addition) -> Result<()> {
+        let draft = self.draft(addition);
+        let repairs = counters::find_repairs(Content::of(&self.backup), draft, addition.is_new)?;
+        let last_time_ns = self.totals(&addition.live)?.last_time_ns;
+        let time_ns = draft.now_ns.max(last_time_ns.unwrap_or(0));
+        addition.replaceable = addition.live.clone();
+        for carry in &repairs.carries {
+            addition.placement.last_sequence += 1;
+            let sequence = addition.placement.last_sequence;
+            counters::append(&mut self.supplement, carry, sequence, time_ns)?;
+            addition.live.insert(sequence);
+        }
+        self.backup.archive = self.backup.archive.with_supplement(self.supplement.clone());
+        addition.report.counters = repairs;
+        Ok(())
+    }
+
+    fn commit(
+        &mut self,
+        kept: Sequences,
+        consumers: Vec<Consumer>,
+        last_sequence: u64,
+    ) -> Result<()> {
+        let totals = self.totals(&kept)?;
+        self.end.last_sequence = last_sequence;
         let scan = &mut self.backup.scan;
-        scan.live -= excess;
-        scan.last_sequence = self.end.last_sequence;
-        scan.indexed_sequence = scan.indexed_sequence.max(scan.last_sequence);
+        scan.live = kept;
+        scan.last_sequence = last_sequence;
+        scan.indexed_sequence = scan.indexed_sequence.max(last_sequence);
         scan.last_time_ns = totals.last_time_ns.max(scan.last_time_ns);
         scan.totals = Some(totals);
+        scan.consumers.clone_from(&consumers);
+        self.backup.consumers = consumers;
         self.backup.files.archive = Some(self.backup.archive.clone());
-        Ok((Some(self.backup), self.report))
+        Ok(())
     }
-}
 
-fn content_of(backup: &StreamBackup) -> Content<'_> {
-    Content {
-        archive: &backup.archive,
-        live: &backup.scan.live,
+    fn draft<'a>(&'a self, addition: &'a Addition) -> Draft<'a> {
+        Draft {
+            archive: &self.backup.archive,
+            rules: &self.rules,
+            saved_rules: &self.saved_rules,
+            subjects: None,
+            live: &addition.live,
+            wanted: &addition.lacking,
+            replaceable: &addition.replaceable,
+            now_ns: own_time_ns().unwrap_or(0),
+        }
+    }
+
+    fn totals(&self, messages: &Sequences) -> Result<MessageTotals> {
+        let mut totals = MessageTotals::default();
+        self.content(messages)
+            .for_each(|message| totals.add(message))?;
+        Ok(totals)
+    }
+
+    fn content<'a>(&'a self, messages: &'a Sequences) -> Content<'a> {
+        Content::of(&self.backup).only(messages)
     }
 }
 
@@ -192,57 +385,4 @@ fn settled_sequence(backup: &StreamBackup) -> u64 {
         .into_iter()
         .flatten()
         .fold(backup.scan.last_sequence, u64::min)
-}
-
-impl MergeReport {
-    pub(crate) fn notes(&self) -> Vec<String> {
-        let messages = |number| count(number, "message");
-        let renumbering = self
-            .renumbered_from
-            .map(|first| format!(", with new sequences from {first} on"));
-        let mut notes = Vec::new();
-        if self.kept > 0 {
-            notes.push(format!(
-                "it has kept {} of the replaced stream{}",
-                count(self.kept, "newer message"),
-                renumbering.unwrap_or_default()
-            ));
-        }
-
-        if self.outdated > 0 {
-            notes.push(format!(
-                "the backup had removed or overwritten {} of the replaced stream, which only its saved copy has now",
-                messages(self.outdated)
-            ));
-        }
-        if self.sourced > 0 {
-            notes.push(format!(
-                "the replaced stream had sourced {} since the backup; the sources copy them again if their upstreams have them",
-                messages(self.sourced)
-            ));
-        }
-        if self.evicted > 0 {
-            notes.push(format!(
-                "its limits have evicted the oldest {} for the newer ones",
-                messages(self.evicted)
-            ));
-        }
-        notes.extend(self.describe_repeats());
-        notes
-    }
-
-    fn describe_repeats(&self) -> Option<String> {
-        let named = self.repeats.iter().take(MAX_NAMED);
-        let mut counts =
-            Vec::from_iter(named.map(|(name, repeats)| format!("{name} up to {repeats}")));
-        if let more @ 1.. = self.repeats.len() - counts.len() {
-            counts.push(format!("and {more} more"));
-        }
-        (!counts.is_empty()).then(|| {
-            format!(
-                "consumers continue at their positions in the backup, and receive messages again that they had acknowledged in the replaced stream: {}",
-                counts.join(", ")
-            )
-        })
-    }
 }

@@ -1,12 +1,31 @@
-//! Adds the newer messages of a replaced stream to a backup, so that one restore uploads and compares both.
+//! Merges a backup and the stream that it replaces into one backup, which an ordinary restore uploads and compares.
 //!
-//! The messages keep their subjects, headers, times and order. They keep their sequences too, unless the stream had begun
-//! again. Only a temporary file and about 100 bytes of memory for each newer message are needed.
+//! The present wins. The replaced stream keeps its settings, its messages and the work of its consumers, and the backup adds what
+//! fits beside them. The messages keep their sequences, unless the stream had begun again.
+//!
+//! ```text
+//! backup ──────────┬→ alignment → copies → placement ─┬→ consumers: who waits for which lacking message ─┬→ backup, report
+//! replaced stream ─┘                                  └→ counters → survivors → objects ─────────────────┘
+//! ```
+//!
+//! It needs a temporary file, and about 100 bytes of memory for each newer message. With a limit per subject, each message of a
+//! subject that has newer ones needs 24 bytes.
 
-mod identity;
-mod limits;
+mod acknowledged;
+mod addition;
+mod alignment;
+mod consumers;
+mod content;
+mod copies;
+mod counters;
+mod filters;
 mod merge;
+mod placement;
+mod progress;
+mod report;
 mod selection;
+mod survivors;
+mod values;
 
-pub(super) use identity::{MessageId, ORIGINAL_TIME_HEADER, original_time_ns};
-pub(super) use merge::{Merge, MergeReport};
+pub(super) use merge::{Merge, MergeRequest};
+pub(super) use report::MergeReport;

@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::offline::{AccountRecord, SystemRecord};
 

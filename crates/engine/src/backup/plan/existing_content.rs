@@ -5,7 +5,7 @@ use lifeboat_archive::Expiry;
 use lifeboat_archive::model::{Retention, RetentionPolicy, copy_configs, count, parse_time_ns};
 use lifeboat_archive::offline::BackupFiles;
 
-use super::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::first_time_ns;
 use crate::jetstream::StreamInfo;
 

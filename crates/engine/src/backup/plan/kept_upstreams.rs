@@ -4,8 +4,8 @@
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::Instant;
 
-use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::MAX_CONCURRENT;
+use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use crate::links::{
     CHECK_TIMEOUT, Doubt, Flow, Lead, Link, RunningCopy, SearchBudget, Stall, StayingUpstream,

@@ -9,9 +9,9 @@ use time::OffsetDateTime;
 
 use super::message_ttls::count_messages;
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::model::count;
 use lifeboat_archive::{ArchiveFormat, time_text};
 

@@ -4,9 +4,9 @@ use lifeboat_archive::ArchiveFormat;
 use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 
 /// Adds an obstacle if the server would reject a message, and a note if it would only store it. Servers check sizes

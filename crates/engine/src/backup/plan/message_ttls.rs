@@ -12,10 +12,10 @@ use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
+use crate::backup::stream_backup::StreamBackup;
 
 /// A message whose time to live ends this soon can expire before the server has loaded it.
 const RESTORE_TIME: Duration = Duration::from_secs(3600);

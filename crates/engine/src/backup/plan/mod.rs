@@ -4,6 +4,7 @@ pub(super) mod backup_span;
 mod deliver_subjects;
 mod existing_content;
 
+pub(super) mod kept_stream;
 pub(super) mod kept_upstreams;
 pub(super) mod lost_streams;
 mod message_ids;
@@ -26,7 +27,6 @@ pub(super) mod restore_plan;
 pub(super) mod room;
 mod sourcing_consumers;
 
-pub(super) mod stream_backup;
 mod stream_limits;
 pub(super) mod surroundings;
 pub(super) mod surviving_copies;

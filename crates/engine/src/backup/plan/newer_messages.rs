@@ -1,16 +1,15 @@
-//! Plans what happens to the messages that a replaced stream has gained since its backup.
+//! Says what a replacement takes from the existing stream when it goes back to the backup.
 
-use super::existing_content::{ExistingContent, SavedContent};
-use super::restore_plan::{Action, RestorePlan};
-use super::stream_backup::StreamBackup;
+use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
-use crate::backup::options::NewerMessages;
+use crate::backup::overrides::Overrides;
 use crate::backup::restore_marker::has_marker;
-use crate::backup::subject_guard::{placeholder_of, saved_directories};
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::first_of;
 use crate::continuity::first_time_ns;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::Sequences;
-use lifeboat_archive::model::count;
+use lifeboat_archive::model::{count, stream_differences};
 
 /// The messages of an existing stream that are younger than a backup.
 struct NewerRange {
@@ -21,61 +20,37 @@ struct NewerRange {
 }
 
 impl RestorePlan {
-    pub(super) async fn plan_newer_messages(
-        &mut self,
-        target: &TargetAccount,
-        backup: &StreamBackup,
-    ) {
-        let existing = target.stream(&self.stream);
-        if let Some(placeholder) = target.stream(&placeholder_of(&self.stream)) {
-            self.newer.saved_streams = saved_directories(&placeholder.config);
-        }
-        // A mirror copies them again.
-        self.newer.keeps_messages =
-            target.newer_messages == NewerMessages::Keep && !self.settings().is_mirror();
-        if self.newer.keeps_messages {
-            self.check_saved_streams(existing);
-        }
-
-        let Some(existing) = existing.filter(|_| self.action == Action::Replace) else {
+    /// [`Self::check_replacement`] names the consumers that leave.
+    pub(super) async fn note_rollback(&mut self, target: &TargetAccount, backup: &StreamBackup) {
+        let Some(existing) = target.stream(&self.stream) else {
             return;
         };
-        if self.newer.keeps_messages && !self.settings().has_sources() {
-            let content = ExistingContent::of(existing, SavedContent::of_archive(backup));
-            if matches!(content, ExistingContent::Plausible | ExistingContent::Empty) {
-                self.newer.kept_end = existing.state.last_seq;
-            }
-        }
         if let Some(range) = find_newer(&target.connection, existing, backup).await {
             let note = self.describe_newer(&range, existing.state.last_seq);
-            self.newer.forecast = Some(note.clone());
             self.notes.push(note);
         }
+        self.notes.extend(self.describe_lost_settings(existing));
     }
 
-    /// After a killed replacement, only a directory can have the newer messages.
-    fn check_saved_streams(&mut self, existing: Option<&StreamInfo>) {
-        let directories = &self.newer.saved_streams;
-        let was_deleted = existing.is_none_or(|info| has_marker(&info.config));
-        if let Some(first) = directories.first()
-            && was_deleted
-            && !directories.iter().any(|path| path.is_dir())
-        {
-            self.obstacles.push(format!(
-                "a killed replacement has saved its newer messages to {}, which this machine lacks; copy that directory here, or leave out --keep-newer",
-                first.display()
-            ));
-        }
+    fn describe_lost_settings(&self, existing: &StreamInfo) -> Option<String> {
+        let live = existing
+            .config
+            .as_object()
+            .filter(|_| !has_marker(&existing.config))?;
+        let live = Overrides::default().apply(live).ok()?;
+        let changes = stream_differences(&self.named_config(), &live);
+        let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
+        (!changes.is_empty()).then(|| {
+            format!(
+                "the replacement changes the settings of the existing stream: {}",
+                first_of(changes)
+            )
+        })
     }
 
     fn describe_newer(&self, range: &NewerRange, last_sequence: u64) -> String {
         let messages = count(range.messages, "newer message");
         let first = range.first_sequence;
-        if self.newer.keeps_messages {
-            return format!(
-                "the restore keeps the {messages} of the existing stream; consumers continue at their positions in the backup, so they receive those again"
-            );
-        }
         let rollback = match range.is_complete {
             true => "",
             false => ", and earlier ones too if the stream was rolled back since the backup",

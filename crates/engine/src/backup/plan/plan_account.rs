@@ -14,11 +14,11 @@ use super::plan_stream::{begin_stream_plan, describe_accounts, finish_stream_pla
 use super::publishers::detect_publisher_of_account;
 use super::restore_plan::RestorePlan;
 use super::room::plan_uploads;
-use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
-use super::target_account::TargetAccount;
+use super::target_account::{Keeping, TargetAccount};
 use crate::backup::error::{BackupError, Result};
-use crate::backup::options::{AccountRestoreOptions, NewerMessages, RestoreOptions};
+use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
+use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::jetstream::Connection;
 use lifeboat_archive::model::{NameFilter, group_upstreams_first};
@@ -213,20 +213,19 @@ pub async fn plan_account(
     directory: &Path,
     options: &AccountRestoreOptions,
 ) -> Result<AccountPlan> {
-    plan_account_with(connection, directory, options, NewerMessages::Leave).await
+    plan_account_keeping(connection, directory, options, None).await
 }
 
-/// Like [`plan_account`], with a choice for the newer messages of replaced streams.
-pub fn plan_account_with<'a>(
+pub(crate) fn plan_account_keeping<'a>(
     connection: &'a Connection,
     directory: &'a Path,
     options: &'a AccountRestoreOptions,
-    newer_messages: NewerMessages,
+    keeping: Option<Keeping>,
 ) -> BoxFuture<'a, Result<AccountPlan>> {
     Box::pin(async move {
         let (mut account, backups) = begin_plan(directory, &options.names)?;
         let mut target = TargetAccount::fetch(connection).await?;
-        target.newer_messages = newer_messages;
+        target.keeping = keeping;
         let (published, streams) = tokio::join!(
             detect_publisher_of_account(&target, &backups, &options.stream),
             read_streams(&target, &backups, &options.stream, &mut account)

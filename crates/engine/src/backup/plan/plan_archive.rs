@@ -4,11 +4,11 @@ use semver::Version;
 use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use super::upload_form::{ArchiveChoice, SizeLimit, reservation_of};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
+use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::{RESETS_CONSUMERS_SINCE, SERVER_PING};
 use lifeboat_archive::offline::{ResumedConsumer, Resumption, SourceResumption, is_mirror};
 use lifeboat_archive::{ArchiveFormat, Compression, Consumer, ConsumerState};
@@ -27,6 +27,7 @@ impl RestorePlan {
     pub(super) fn depends_on_version(&self, backup: &StreamBackup) -> bool {
         let scan = &backup.scan;
         self.settings().is_in_memory()
+            || self.has_first_sequence()
             || backup.consumers.iter().any(Consumer::is_in_memory)
             || (self.settings().is_queue()
                 && backup
@@ -37,6 +38,31 @@ impl RestorePlan {
             || (scan.format == ArchiveFormat::Block
                 && scan.totals.is_none()
                 && !scan.live.is_empty())
+    }
+
+    fn has_first_sequence(&self) -> bool {
+        self.messages > 0 && self.config.get("first_seq").is_some_and(|first| first != 0)
+    }
+
+    /// Chooses the consumers, the starts of the sources and the format. A merge replaces the notes about them.
+    pub(super) async fn choose_archive(
+        &mut self,
+        backup: &StreamBackup,
+        overrides: &Overrides,
+    ) -> Result<()> {
+        let server = self.server.clone();
+        let known_notes = self.notes.len();
+        self.delays_first_sequence =
+            self.has_first_sequence() && server < Some(Version::new(2, 11, 0));
+        self.choose_consumers(backup, server.as_ref()).await?;
+        self.choose_sources(backup, server.as_ref()).await?;
+        self.choose_format(backup, server.as_ref(), overrides);
+        self.keep_lasting_messages(backup).await?;
+        self.newer
+            .provisional
+            .notes
+            .extend_from_slice(&self.notes[known_notes..]);
+        Ok(())
     }
 
     /// Chooses the storage type. Servers up to 2.14 restore a memory stream without its messages, so they get a
@@ -68,7 +94,7 @@ impl RestorePlan {
     }
 
     /// Takes the consumers of the backup, with the states that the server can restore.
-    pub(super) async fn choose_consumers(
+    async fn choose_consumers(
         &mut self,
         backup: &StreamBackup,
         server: Option<&Version>,
@@ -148,7 +174,7 @@ impl RestorePlan {
     }
 
     /// Lets the sources continue where the original was.
-    pub(super) async fn choose_sources(
+    async fn choose_sources(
         &mut self,
         backup: &StreamBackup,
         server: Option<&Version>,
@@ -170,7 +196,7 @@ impl RestorePlan {
 
     /// Decides whether the archive is rewritten. Unless memory storage requires a message archive, a block archive
     /// is sent: every server restores it, and 2.15 several times faster.
-    pub(super) fn choose_format(
+    fn choose_format(
         &mut self,
         backup: &StreamBackup,
         server: Option<&Version>,

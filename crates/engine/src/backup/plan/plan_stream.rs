@@ -11,13 +11,13 @@ use super::permissions::check_permissions;
 use super::publishers::detect_publisher_of_backup;
 use super::restore_plan::{Action, RestorePlan};
 use super::room::{plan_uploads, tier_of};
-use super::stream_backup::StreamBackup;
 use super::surroundings::check_surroundings;
-use super::target_account::TargetAccount;
+use super::target_account::{Keeping, TargetAccount};
 use super::upload_form::ArchiveChoice;
 use crate::backup::error::{Result, check_name};
-use crate::backup::options::{NewerMessages, RestoreOptions};
+use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
+use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use lifeboat_archive::ArchiveFormat;
 use lifeboat_archive::compat::remarks::is_about_redelivery;
@@ -34,15 +34,14 @@ pub async fn plan_restore(
     directory: &Path,
     options: &RestoreOptions,
 ) -> Result<(StreamBackup, RestorePlan)> {
-    plan_restore_with(connection, directory, options, NewerMessages::Leave).await
+    plan_restore_keeping(connection, directory, options, None).await
 }
 
-/// Like [`plan_restore`], with a choice for the newer messages of a replaced stream.
-pub fn plan_restore_with<'a>(
+pub(crate) fn plan_restore_keeping<'a>(
     connection: &'a Connection,
     directory: &'a Path,
     options: &'a RestoreOptions,
-    newer_messages: NewerMessages,
+    keeping: Option<Keeping>,
 ) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
     Box::pin(async move {
         // Both take some time: listening for publishers, and reading a large archive.
@@ -52,20 +51,30 @@ pub fn plan_restore_with<'a>(
         );
         let backup = backup?;
         let mut target = TargetAccount::fetch(connection).await?;
-        target.newer_messages = newer_messages;
-        let mut plan = plan_restore_into(&target, &backup, options).await?;
-        let alone = vec![(&backup, &mut plan)];
-        let surroundings = check_surroundings(&target, alone, &BackupSpan::default()).await?;
-        plan.obstacles.extend(surroundings.exceeded);
-        plan.notes.extend(describe_accounts(&backup, &target));
-        plan.notes.extend(surroundings.notes);
-        plan.notes.extend(target.describe_unconfirmed_loading());
+        target.keeping = keeping;
+        let mut plan = plan_alone(&target, &backup, options).await?;
         if plan.sends_messages() {
             plan.warn_about_publisher(published.as_deref());
         }
-        check_permissions(connection, vec![&mut plan], options).await?;
         Ok((backup, plan))
     })
+}
+
+/// Plans the restore of a stream that no other one accompanies.
+pub(crate) async fn plan_alone(
+    target: &TargetAccount,
+    backup: &StreamBackup,
+    options: &RestoreOptions,
+) -> Result<RestorePlan> {
+    let mut plan = plan_restore_into(target, backup, options).await?;
+    let alone = vec![(backup, &mut plan)];
+    let surroundings = check_surroundings(target, alone, &BackupSpan::default()).await?;
+    plan.obstacles.extend(surroundings.exceeded);
+    plan.notes.extend(describe_accounts(backup, target));
+    plan.notes.extend(surroundings.notes);
+    plan.notes.extend(target.describe_unconfirmed_loading());
+    check_permissions(&target.connection, vec![&mut plan], options).await?;
+    Ok(plan)
 }
 
 /// Names the accounts of a backup and of its target, unless they are known to be the same.
@@ -107,13 +116,19 @@ pub(super) async fn begin_stream_plan(
     options: &RestoreOptions,
 ) -> Result<RestorePlan> {
     let mut plan = plan_offline(backup, options)?;
+    plan.find_saved_streams(target);
+    if let Some(keeping) = &target.keeping {
+        plan.newer.only_consumer.clone_from(&keeping.only_consumer);
+        plan.keep_settings(target, backup, &options.overrides)?;
+    }
     if plan.settings().is_in_memory() {
         let version = target.version(&plan.config).await;
         plan.choose_storage(version.as_ref(), &options.overrides);
     }
     plan.keep_ignored_ttls(backup, &options.overrides).await?;
-    let was_in_memory = StreamConfig::of(backup.config()?).is_in_memory();
-    if was_in_memory && !plan.settings().is_in_memory() {
+    plan.check_kept_storage(&options.overrides);
+    let original = plan.newer.live_config.as_ref().unwrap_or(backup.config()?);
+    if StreamConfig::of(original).is_in_memory() && !plan.settings().is_in_memory() {
         raise_size_limit(&mut plan.config, plan.bytes);
     }
     let limits = tier_of(&target.totals, plan.replicas()).limits;
@@ -132,17 +147,11 @@ pub(super) async fn finish_stream_plan(
     if plan.upload.form.archive == ArchiveChoice::Messages {
         plan.format = ArchiveFormat::Message;
     }
-    let has_first_sequence =
-        plan.messages > 0 && plan.config.get("first_seq").is_some_and(|first| first != 0);
-    let version = match has_first_sequence || plan.depends_on_version(backup) {
-        true => target.version(&plan.config).await,
-        false => None,
-    };
-    plan.delays_first_sequence = has_first_sequence && version < Some(Version::new(2, 11, 0));
-    plan.choose_consumers(backup, version.as_ref()).await?;
-    plan.choose_sources(backup, version.as_ref()).await?;
-    plan.choose_format(backup, version.as_ref(), overrides);
-    plan.keep_lasting_messages(backup).await?;
+    if plan.depends_on_version(backup) || plan.newer.keeps_stream {
+        plan.server = target.version(&plan.config).await;
+    }
+    plan.newer.planned_config.clone_from(&plan.config);
+    plan.choose_archive(backup, overrides).await?;
     plan.plan_consumer_limit(&target.totals);
     plan.check_name(target, backup, options.if_exists).await?;
     if plan.action == Action::Skip {
@@ -154,11 +163,17 @@ pub(super) async fn finish_stream_plan(
         plan.replace_reserved_deliver_subjects(target).await;
         plan.detach_sources();
         plan.note_forgotten_ids(target, backup).await?;
-        plan.plan_newer_messages(target, backup).await;
     }
     if plan.action == Action::Replace {
         plan.check_replacement(target).await;
         plan.find_later_messages(&target.connection, backup).await;
+        match &target.keeping {
+            Some(keeping) => {
+                plan.forecast_merge(target, keeping, backup, overrides)
+                    .await
+            }
+            None => plan.note_rollback(target, backup).await,
+        }
     }
     debug!(
         stream = plan.stream,
@@ -166,7 +181,7 @@ pub(super) async fn finish_stream_plan(
         format = ?plan.format,
         upload = ?plan.upload,
         rewritten = plan.rewrite_reason,
-        oldest_server = version.map(|version| version.to_string()),
+        oldest_server = plan.server.as_ref().map(Version::to_string),
         "planned the restore"
     );
     Ok(plan)

@@ -5,11 +5,11 @@ use serde_json::{Map, Value};
 use super::existing_content::{SavedContent, describe_kept};
 use super::placement::Placement;
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
-use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
 use crate::backup::restore_marker::{MarkerOwner, find_owner, has_marker};
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories, withdrawn_subjects};
 use crate::jetstream::{RequestError, StreamInfo, UNSTARTED_STREAM};
 

@@ -6,9 +6,9 @@
 //! depends on the reservations of other accounts. Without any `max_bytes`, unknown room causes only a note, for streams
 //! of 1 MiB or more.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::room::{find_obstacles_of_way_back, tier_of};
@@ -17,7 +17,8 @@ use super::target_account::TargetAccount;
 use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 
-use crate::jetstream::{Connection, RequestError, RestoreTuning, StreamInfo};
+use crate::backup::undo::first_of;
+use crate::jetstream::{Connection, ConsumerInfo, RequestError, RestoreTuning, StreamInfo};
 use lifeboat_archive::offline::raise_size_limit;
 use lifeboat_archive::{Consumer, ConsumerState};
 
@@ -50,7 +51,9 @@ impl RestorePlan {
         }
         let way_back = Self::way_back(existing, target).await;
 
-        self.note_deleted_consumers(&way_back.consumers);
+        if !self.newer.keeps_stream {
+            self.note_lost_consumers(&way_back.consumers);
+        }
         self.denied_subjects.extend(way_back.denied_subjects);
         if !way_back.obstacles.is_empty() {
             self.obstacles.push(format!(
@@ -61,7 +64,7 @@ impl RestorePlan {
         }
     }
 
-    fn note_deleted_consumers(&mut self, consumers: &[Consumer]) {
+    fn note_lost_consumers(&mut self, consumers: &[Consumer]) {
         let restored = BTreeSet::from_iter(self.consumers.iter().map(|consumer| &consumer.name));
         let deleted: Vec<_> = consumers
             .iter()
@@ -72,6 +75,22 @@ impl RestorePlan {
             self.notes.push(format!(
                 "the replacement deletes the durable consumers that the backup lacks, so create them again: {}",
                 deleted.join(", ")
+            ));
+        }
+
+        let floors: BTreeMap<_, _> = (self.durable_consumers())
+            .map(|consumer| (&consumer.name, consumer.state.ack_floor.stream))
+            .collect();
+        let setbacks = consumers.iter().filter_map(|consumer| {
+            let (name, now) = (&consumer.name, consumer.state.ack_floor.stream);
+            let saved = floors.get(name).filter(|saved| **saved < now)?;
+            Some(format!("{name} from {now} to {saved}"))
+        });
+        let setbacks: Vec<_> = setbacks.collect();
+        if !setbacks.is_empty() {
+            self.notes.push(format!(
+                "the replacement moves the ack floors of consumers back: {}",
+                first_of(setbacks)
             ));
         }
     }
@@ -126,13 +145,18 @@ impl RestorePlan {
                     .push(format!("its consumers are unknown: {error}"));
             }
         };
-        let infos = list.infos.into_iter().map(|info| (info.name, info.config));
-        let all = infos.chain(list.unresponsive.into_iter().map(|name| (name, Map::new())));
-        let all = all.map(|(name, config)| Consumer {
+        let silent = list.unresponsive.into_iter().map(|name| ConsumerInfo {
             name,
-            config,
+            ..ConsumerInfo::default()
+        });
+        let all = list.infos.into_iter().chain(silent).map(|info| Consumer {
+            name: info.name,
+            config: info.config,
             created: None,
-            state: ConsumerState::default(),
+            state: ConsumerState {
+                ack_floor: info.ack_floor,
+                ..ConsumerState::default()
+            },
         });
         self.consumers = all.filter(|one| !one.is_sourcing()).collect();
     }

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::restore_plan::{Action, RestorePlan};
-use super::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
     Connection, ConsumerInfo, ConsumerList, StreamInfo, is_unused_holder, reader_of,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use semver::Version;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -28,8 +29,10 @@ pub struct RestorePlan {
     pub(crate) frees_name: bool,
     /// What is kept of the existing stream.
     pub(crate) newer: NewerPlan,
-    /// Whether the limit of consumers is lifted during the restore.
-    pub(crate) lifts_consumer_limit: bool,
+    /// Whether the default limit of the servers applies to its consumers.
+    pub(crate) has_default_consumer_limit: bool,
+    /// The version of the oldest server that can get the stream, if the archive depends on it.
+    pub(crate) server: Option<Version>,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
     pub(crate) delays_first_sequence: bool,
     /// Whether `max_age` is set only after the restore, because servers would remove messages that never expire.
@@ -112,13 +115,27 @@ pub enum Action {
 /// What a restore keeps of the stream that it replaces.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NewerPlan {
-    pub(crate) keeps_messages: bool,
+    /// Whether the existing stream is merged with the backup.
+    pub(crate) keeps_stream: bool,
     /// Where killed replacements have saved the stream, the oldest first.
     pub(crate) saved_streams: Vec<PathBuf>,
     /// The last sequence of the existing stream, if the restored one continues after it.
     pub(crate) kept_end: u64,
-    /// The note of the plan that the result of the merge replaces.
-    pub(crate) forecast: Option<String>,
+    /// The settings of the existing stream, from which the plan has started.
+    pub(crate) live_config: Option<Map<String, Value>>,
+    /// The planned settings, before the starts of sources were set.
+    pub(crate) planned_config: Map<String, Value>,
+    /// If set, the backup adds no message, and its consumer with this name replaces the live one.
+    pub(crate) only_consumer: Option<String>,
+    /// What the result of the merge replaces.
+    pub(crate) provisional: Findings,
+}
+
+/// Some of the sentences of a plan.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Findings {
+    pub(crate) notes: Vec<String>,
+    pub(crate) missing: Vec<String>,
 }
 
 impl RestorePlan {
@@ -132,7 +149,8 @@ impl RestorePlan {
             has_placeholder: false,
             frees_name: false,
             newer: NewerPlan::default(),
-            lifts_consumer_limit: false,
+            has_default_consumer_limit: false,
+            server: None,
             delays_first_sequence: false,
             delays_max_age: false,
             upload: UploadPlan::default(),
@@ -188,6 +206,26 @@ impl RestorePlan {
         self.settings().replicas()
     }
 
+    pub(super) fn add_provisional(&mut self, findings: Findings) {
+        self.notes.extend_from_slice(&findings.notes);
+        self.missing.extend_from_slice(&findings.missing);
+        self.newer.provisional.notes.extend(findings.notes);
+        self.newer.provisional.missing.extend(findings.missing);
+    }
+
+    pub(super) fn remove_provisional(&mut self) {
+        let provisional = std::mem::take(&mut self.newer.provisional);
+        self.notes.retain(|note| !provisional.notes.contains(note));
+        self.missing
+            .retain(|lack| !provisional.missing.contains(lack));
+    }
+
+    pub(super) fn remove_repeated_findings(&mut self) {
+        let mut known = BTreeSet::new();
+        self.missing.retain(|lack| known.insert(lack.clone()));
+        self.notes.retain(|note| known.insert(note.clone()));
+    }
+
     /// A restore is complete only if all copies are known to follow their upstreams again.
     pub(super) fn add_harm(&mut self, harm: Option<String>) {
         self.has_harm |= harm.is_some();
@@ -219,6 +257,11 @@ impl RestorePlan {
     pub(crate) fn durable_consumers(&self) -> impl Iterator<Item = &Consumer> {
         let consumers = self.consumers.iter();
         consumers.filter(|consumer| !consumer.is_short_lived())
+    }
+
+    /// Whether the limit of consumers is lifted during the restore.
+    pub(crate) fn lifts_consumer_limit(&self) -> bool {
+        self.has_default_consumer_limit && self.consumers.len() > 1
     }
 
     /// Whether the restore sends the archive to the server.

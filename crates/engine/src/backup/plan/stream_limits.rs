@@ -24,7 +24,7 @@ impl RestorePlan {
             return;
         }
         let count = self.consumers.len();
-        self.lifts_consumer_limit = count > 1;
+        self.has_default_consumer_limit = true;
         if count >= DEFAULT_MAX_CONSUMERS {
             self.notes.push(format!(
                 "its {count} consumers are restored, but servers reject new ones from {DEFAULT_MAX_CONSUMERS} on, unless \

@@ -7,11 +7,11 @@ use super::mqtt_state::check_mqtt_state;
 use super::replaced_copies::refuse_replaced_readers;
 use super::restore_plan::{Action, RestorePlan};
 use super::room::{SharedLimits, check_limits};
-use super::stream_backup::StreamBackup;
 use super::surviving_copies::{check_copies, describe_other_domains};
 use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
 
 /// Adds obstacles and notes to the plans. Returns those that belong to no single stream.
 pub(crate) async fn check_surroundings(

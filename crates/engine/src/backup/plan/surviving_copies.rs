@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use futures_util::StreamExt as _;
 
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use super::surviving_upstreams::MAX_CONCURRENT;
 use super::target_account::TargetAccount;
 use super::upstream_history::is_copy_of;
+use crate::backup::stream_backup::StreamBackup;
 use crate::copies::short_hash;
 use crate::links::{
     CHECK_TIMEOUT, Comparison, Copied, Creation, Doubt, Lead, Link, RECREATE_MIRROR, Reader,

@@ -9,11 +9,11 @@ use tokio::time::{Instant, timeout_at};
 use super::backup_span::BackupSpan;
 use super::restore_plan::RestorePlan;
 
-use super::stream_backup::StreamBackup;
 use super::target_account::TargetAccount;
 use super::upstream_history::{read_last_copied, with_removed};
 use super::upstream_state::{SavedCopy, Upstream, UpstreamState};
 use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::links::{CHECK_TIMEOUT, Doubt, Reader, SearchBudget, Verdict};
 use lifeboat_archive::model::continuity::LastCopied;

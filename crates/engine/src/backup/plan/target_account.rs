@@ -2,6 +2,7 @@
 //! planned without further requests.
 
 use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
@@ -10,7 +11,6 @@ use tokio::sync::{Mutex, OnceCell};
 
 use super::placement::{Placement, check_placement};
 use crate::backup::error::{BackupError, Result};
-use crate::backup::options::NewerMessages;
 use crate::backup::subject_guard::placeholder_of;
 use crate::copies::UpstreamName;
 use crate::jetstream::{
@@ -23,6 +23,18 @@ use lifeboat_archive::model::{Origin, SubjectPattern, upstream_configs};
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
 
+/// Backs a stream up to a directory, and returns what that lacks.
+type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Result<Vec<String>>>;
+
+/// How replacements keep the existing streams.
+#[derive(Debug, Clone)]
+pub(crate) struct Keeping {
+    /// Backups use plans, so the caller passes this in.
+    pub(crate) back_up: BackUp,
+    /// The one consumer that a replacement takes from its backup, in place of the messages.
+    pub(crate) only_consumer: Option<String>,
+}
+
 /// The state of an account before a restore.
 #[derive(Debug)]
 pub struct TargetAccount {
@@ -30,8 +42,8 @@ pub struct TargetAccount {
     pub(crate) streams: StreamListing,
     pub(crate) totals: AccountTotals,
     pub(super) origin: Origin,
-    /// What replacements keep of its streams.
-    pub(super) newer_messages: NewerMessages,
+    /// Set if replacements keep what its streams have.
+    pub(crate) keeping: Option<Keeping>,
     loading: AccountLoading,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
@@ -76,7 +88,7 @@ impl TargetAccount {
             connection: connection.clone(),
             streams,
             totals,
-            newer_messages: NewerMessages::default(),
+            keeping: None,
             loading,
             placements: Mutex::default(),
             confirmed_room: Mutex::default(),

@@ -9,7 +9,7 @@ use lifeboat_archive::Consumer;
 use lifeboat_archive::model::config::StreamConfig;
 use serde_json::{Map, Value};
 
-use super::stream_backup::StreamBackup;
+use crate::backup::stream_backup::StreamBackup;
 
 /// What a block archive adds to each configuration, at most: a checksum, the creation time, and the restore marker.
 const FILE_BYTES: u64 = 512;

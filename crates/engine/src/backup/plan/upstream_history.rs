@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::stream_backup::StreamBackup;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
 
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 

@@ -2,8 +2,8 @@
 
 use super::backup_span::BackupSpan;
 use super::restore_plan::RestorePlan;
-use super::stream_backup::StreamBackup;
 use super::upstream_history::fit_backups;
+use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, ConsumerList, StreamInfo};
 use crate::links::{

@@ -1,35 +1,45 @@
-//! Publishes the selected messages of a backup that a running stream lacks. Clients can keep working meanwhile.
+//! Publishes what a running stream lacks of a backup: messages, the totals of counters, or the values of keys and objects. Clients
+//! can keep working meanwhile.
+//!
+//! ```text
+//! backup → saved entries ─┬→ events, counters, keys or objects → publications → plan: the model tries each → publish
+//! stream → live entries ──┘
+//! ```
 
+mod counters;
+mod entry;
+mod events;
+mod objects;
+mod options;
 mod plan;
+mod publication;
 mod publish;
+mod saved;
+mod situation;
 mod stored;
+mod summary;
+mod values;
 
 use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
-use self::plan::{Candidate, plan};
+use self::publication::Choice;
+use self::publish::Publisher;
+use self::situation::Situation;
 use super::Progress;
-use super::blocking::run_blocking;
-use super::error::{BackupError, Result, check_name};
-use super::plan::stream_backup::StreamBackup;
-use crate::continuity::own_time_ns;
+use super::error::{BackupError, Result};
+use super::restore::replace::path_next_to;
+use super::save::backup_stream::back_up_replaced;
+use super::stream_backup::StreamBackup;
+use super::undo::refusal;
 use crate::jetstream::Connection;
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::model::effects::Meaning;
+use lifeboat_archive::offline::mark_replaced;
+use lifeboat_archive::time_text;
 
-pub use plan::RepublishSummary;
-
-#[doc(hidden)]
-#[derive(Debug, Clone, Default)]
-#[non_exhaustive]
-pub struct RepublishOptions {
-    pub filter: MessageFilter,
-    /// The stream to publish to, if it is not that of the backup.
-    pub stream: Option<String>,
-    /// Whether to also publish outdated and expired messages, and to let limits evict others.
-    pub is_forced: bool,
-    pub is_dry_run: bool,
-}
+pub use options::{BucketKind, RepublishOptions, Undo};
+pub use summary::{RepublishSummary, ValueCounts};
 
 /// Publishes in the order of the backup, and stops at the first error. A repeated call continues.
 ///
@@ -44,47 +54,57 @@ pub fn republish<'a>(
     Box::pin(async move {
         progress.phase("reading", None);
         let backup = StreamBackup::open(directory).await?;
-        let stream = options.stream.as_deref().unwrap_or(backup.stream());
-        check_name(stream)?;
-        let info = match connection.leader_info(stream).await {
-            Err(error) if error.is_stream_not_found() => {
-                return Err(BackupError::StreamNotFound {
-                    stream: stream.to_owned(),
-                    hint: String::from("; `lifeboat restore stream` creates it"),
-                });
-            }
-            info => info.map_err(BackupError::request(format!("reading stream {stream}")))?,
+        let situation = Situation::read(connection, &backup, options).await?;
+        let mut choice = match situation.model.meaning {
+            Meaning::Events | Meaning::Jobs => events::choose(&situation),
+            Meaning::Counters => counters::choose(&situation),
+            Meaning::Keys => values::choose_keys(&situation),
+            Meaning::Objects => objects::choose(&situation),
         };
-
-        let candidates = select(&backup, &options.filter).await?;
-        let stored = stored::read(connection, &info, &candidates).await;
-        let stored = stored.map_err(BackupError::request(format!("reading stream {stream}")))?;
-        let now_ns = own_time_ns().unwrap_or(0);
-        let mut plan = plan(&info, &candidates, &stored, options.is_forced, now_ns)?;
-        plan.summary.missing.clone_from(&backup.missing);
-        if !options.is_dry_run {
-            progress.phase("sending", None);
-            publish::publish(connection, &backup, &mut plan).await?;
+        plan::check(&situation, &mut choice)?;
+        choice.summary.missing.extend_from_slice(&backup.missing);
+        if choice.publications.is_empty() {
+            return Ok(choice.summary);
         }
-        Ok(plan.summary)
+        if options.undo.is_some() && backup.end_time_ns().is_some() {
+            choice.summary.notes.push(format!(
+                "the backup is of {}; a value that was written later is known only if the history of the bucket still has it",
+                time_text(backup.end_time_ns())
+            ));
+        }
+
+        let publisher = Publisher::prepare(connection, &situation).await?;
+        if options.is_dry_run {
+            return Ok(choice.summary);
+        }
+        save_overwritten(connection, &backup, options, &mut choice).await?;
+        progress.phase("sending", None);
+        publisher.publish(&backup, choice).await
     })
 }
 
-async fn select(backup: &StreamBackup, filter: &MessageFilter) -> Result<Vec<Candidate>> {
-    let (archive, live, filter) = (
-        backup.archive.clone(),
-        backup.scan.live.clone(),
-        filter.clone(),
-    );
-    run_blocking(move || {
-        let mut candidates = Vec::new();
-        archive.messages(Some(&live), &mut |message| {
-            if filter.matches(message) && (candidates.len() as u64) < filter.limit {
-                candidates.push(Candidate::of(message));
-            }
-            Ok(())
-        })?;
-        Ok(candidates)
-    })
-    .await?
+/// Backs the bucket up before a value or an object of a client is overwritten.
+async fn save_overwritten(
+    connection: &Connection,
+    backup: &StreamBackup,
+    options: &RepublishOptions,
+    choice: &mut Choice,
+) -> Result<()> {
+    let summary = &mut choice.summary;
+    if summary.values.is_none_or(|values| values.overwritten == 0) {
+        return Ok(());
+    }
+    let stream = &summary.stream;
+    let next_to_backup = || path_next_to(&backup.files.path, stream);
+    let directory = options.keep_old.clone().unwrap_or_else(next_to_backup);
+    let missing = back_up_replaced(connection, stream, &directory).await?;
+    mark_replaced(&directory, true).map_err(BackupError::from)?;
+    if let Some(lack) = missing.first() {
+        let reason = format_args!(
+            "nothing is overwritten, because the bucket can't be saved completely: {lack}"
+        );
+        return Err(refusal(stream, reason));
+    }
+    summary.replaced_backup = Some(directory);
+    Ok(())
 }

@@ -1,167 +1,209 @@
-//! Decides which of the selected messages are published.
+//! Tries the chosen messages on the model of the stream, before any is published.
 
-use std::collections::{HashMap, HashSet};
+use std::fmt;
 
-use serde::Serialize;
+use super::publication::{Choice, Publication, Role};
+use super::situation::Situation;
+use super::summary::RepublishSummary;
+use crate::backup::error::Result;
+use crate::backup::undo::refusal;
+use lifeboat_archive::model::effects::{
+    Amount, Effect, Envelope, Meaning, Present, Reception, Rejection, Removal, Unknown,
+};
 
-use crate::backup::error::{BackupError, Result};
-use crate::backup::newer::MessageId;
-use crate::continuity::rules_of;
-use crate::jetstream::StreamInfo;
-use lifeboat_archive::model::{SubjectPattern, count};
-use lifeboat_archive::{Message, Sequences};
-
-/// A selected message of the backup.
-pub(super) struct Candidate {
-    sequence: u64,
-    pub(super) id: MessageId,
-    pub(super) subject: String,
-    bytes: u64,
-    rolls_up_stream: bool,
+/// The stream with the messages that would have been published so far.
+struct Rehearsal<'a> {
+    situation: &'a Situation<'a>,
+    present: Present,
+    /// Higher sequences are those of the rehearsal.
+    last_live: u64,
+    next_sequence: u64,
 }
 
-impl Candidate {
-    pub(super) fn of(message: &Message<'_>) -> Self {
+/// Why one message is left out.
+#[derive(Debug, Clone, Copy)]
+enum Omission {
+    NoRoom,
+    WithoutConsumer,
+    Rejected,
+}
+
+/// Why nothing is published.
+#[derive(Debug)]
+enum Obstacle {
+    Unknown(Unknown),
+    NoAcknowledgements,
+    NotRouted(String),
+    Transformed,
+    Sealed,
+    RollsUpStream,
+    Evicts,
+    Full,
+    /// A value or an object can't be left out like one of many events.
+    ValueRejected(String),
+}
+
+/// Removes the publications that the stream would not store, or that would replace a live message.
+///
+/// # Errors
+/// If the others could remove a live message too, or none can be published.
+pub(super) fn check(situation: &Situation<'_>, choice: &mut Choice) -> Result<()> {
+    let refuse = |obstacle: Obstacle| refusal(situation.info.name(), obstacle);
+    if !situation.model.acknowledges && !choice.publications.is_empty() {
+        return Err(refuse(Obstacle::NoAcknowledgements));
+    }
+
+    let mut rehearsal = Rehearsal::of(situation);
+    let mut chosen = std::mem::take(&mut choice.publications);
+    chosen.sort_by_key(|publication| (publication.origin.is_none(), publication.origin));
+    for mut publication in chosen {
+        match rehearsal.publish(&mut publication).map_err(refuse)? {
+            None => choice.publications.push(publication),
+            Some(omission) => choice.summary.add_omission(omission),
+        }
+    }
+    choice.summary.published = choice.publications.len() as u64;
+    Ok(())
+}
+
+impl<'a> Rehearsal<'a> {
+    fn of(situation: &'a Situation<'a>) -> Self {
+        let mut present = Present::default();
+        for entry in &situation.live {
+            present.add(
+                entry.subject.as_bytes(),
+                situation.model.hold(&entry.envelope()),
+            );
+        }
+        let state = situation.info.state;
+        present.amount = Amount {
+            messages: state.messages,
+            bytes: state.bytes,
+        };
+        let last_read = situation.live.last().map_or(0, |entry| entry.sequence);
+        let last_live = state.last_seq.max(last_read);
         Self {
-            sequence: message.sequence,
-            id: MessageId::of(message),
-            subject: message.subject_text().into_owned(),
-            bytes: message.stored_bytes(),
-            rolls_up_stream: message.header("Nats-Rollup") == Some("all"),
+            situation,
+            present,
+            last_live,
+            next_sequence: last_live.saturating_add(1),
+        }
+    }
+
+    /// Also decides whether the publication is conditional.
+    fn publish(&mut self, publication: &mut Publication) -> Result<Option<Omission>, Obstacle> {
+        let Situation { model, options, .. } = self.situation;
+        publication.is_conditional = self.needs_condition(publication);
+        let mut message = publication
+            .envelope(publication.is_conditional)
+            .at(self.next_sequence);
+        if options.is_forced {
+            message = message.trusted();
+        }
+        let reception = Reception {
+            max_payload: self.situation.max_payload,
+            filters: &self.situation.filters,
+        };
+        let removal = match model.effect(&self.present, &message, reception) {
+            Effect::Stored(removal) => removal,
+            Effect::Dropped(_) => return Ok(Some(Omission::WithoutConsumer)),
+            Effect::Rejected(rejection) => {
+                return judge_rejection(rejection, publication).map(Some);
+            }
+            Effect::Unknown(unknown) => return Err(Obstacle::Unknown(unknown)),
+        };
+
+        let replaces_live = removal
+            .replaced()
+            .any(|held| held.sequence <= self.last_live);
+        if removal.rolls_up_stream {
+            return Err(Obstacle::RollsUpStream);
+        } else if replaces_live && publication.role == Role::Addition && !options.is_forced {
+            return Ok(Some(Omission::NoRoom));
+        } else if !removal.excess.is_zero() && !options.is_forced {
+            return Err(Obstacle::Evicts);
+        }
+        self.store(&message, &removal);
+        Ok(None)
+    }
+
+    /// Increments commute, and servers reject a condition on them.
+    fn needs_condition(&self, publication: &Publication) -> bool {
+        let Situation { model, options, .. } = self.situation;
+        match publication.role {
+            _ if model.meaning == Meaning::Counters => false,
+            Role::Addition => {
+                !options.is_forced
+                    && model.can_replace_unseen(&self.present, &publication.envelope(false))
+            }
+            Role::Value | Role::Object { .. } => true,
+            Role::Chunk => false,
+        }
+    }
+
+    fn store(&mut self, message: &Envelope, removal: &Removal) {
+        self.present.remove(&message.subject, removal);
+        self.present
+            .add(&message.subject, self.situation.model.hold(message));
+        self.next_sequence = self.next_sequence.saturating_add(1);
+    }
+}
+
+fn judge_rejection(rejection: Rejection, publication: &Publication) -> Result<Omission, Obstacle> {
+    let subject = || publication.subject.clone();
+    match rejection {
+        Rejection::NotRouted => Err(Obstacle::NotRouted(subject())),
+        Rejection::Transformed => Err(Obstacle::Transformed),
+        Rejection::Sealed => Err(Obstacle::Sealed),
+        Rejection::StreamFull => Err(Obstacle::Full),
+        _ if publication.is_part_of_object() => Err(Obstacle::ValueRejected(subject())),
+        Rejection::SubjectFull => Ok(Omission::NoRoom),
+        Rejection::TooLarge | Rejection::HeaderNotAllowed => Ok(Omission::Rejected),
+    }
+}
+
+impl RepublishSummary {
+    fn add_omission(&mut self, omission: Omission) {
+        match omission {
+            Omission::NoRoom => self.no_room += 1,
+            Omission::WithoutConsumer => self.without_consumer += 1,
+            Omission::Rejected => self.rejected += 1,
         }
     }
 }
 
-/// What the stream has of the selected messages and their subjects.
-#[derive(Default)]
-pub(super) struct StoredMessages {
-    pub(super) ids: HashSet<MessageId>,
-    /// The original time of the newest message of each subject.
-    pub(super) newest_ns: HashMap<String, i64>,
-}
-
-/// What has happened to the selected messages.
-#[doc(hidden)]
-#[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
-pub struct RepublishSummary {
-    pub stream: String,
-    pub published: u64,
-    /// The stream has them.
-    pub present: u64,
-    /// Their keys have newer values.
-    pub outdated: u64,
-    /// They are older than `max_age`.
-    pub expired: u64,
-    /// The server has not stored them, because their `Nats-Msg-Id` is within its duplicate window.
-    pub duplicates: u64,
-    /// What the backup lacks, in sentences.
-    pub missing: Vec<String>,
-}
-
-pub(super) struct RepublishPlan {
-    pub(super) sequences: Sequences,
-    /// Whether a message must not replace a newer value of its subject.
-    pub(super) protects_values: bool,
-    pub(super) summary: RepublishSummary,
-}
-
-pub(super) fn plan(
-    stream: &StreamInfo,
-    candidates: &[Candidate],
-    stored: &StoredMessages,
-    is_forced: bool,
-    now_ns: i64,
-) -> Result<RepublishPlan> {
-    let rules = rules_of(stream);
-    let protects_values = rules.replaces_values() && !is_forced;
-    let oldest_ns = (rules.limits.age_ns.filter(|_| !is_forced))
-        .map(|age_ns| now_ns.saturating_sub_unsigned(age_ns));
-
-    let mut summary = RepublishSummary {
-        stream: stream.name().to_owned(),
-        ..RepublishSummary::default()
-    };
-    let mut lacking = Vec::new();
-    for candidate in candidates {
-        let time_ns = candidate.id.time_ns;
-        if stored.ids.contains(&candidate.id) {
-            summary.present += 1;
-        } else if protects_values && stored.newest_ns.get(&candidate.subject) > Some(&time_ns) {
-            summary.outdated += 1;
-        } else if Some(time_ns) < oldest_ns {
-            summary.expired += 1;
-        } else {
-            lacking.push(candidate);
-        }
-    }
-    summary.published = lacking.len() as u64;
-
-    let eviction = || find_eviction(stream, &lacking).filter(|_| !is_forced);
-    match find_obstacle(stream, &lacking).or_else(eviction) {
-        Some(reasons) => Err(BackupError::NotRestorable {
-            stream: summary.stream,
-            reasons: format!(
-                "{reasons}; `restore stream --if-exists replace --keep-newer` needs no publish"
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reason = match self {
+            Self::Unknown(unknown) => {
+                return write!(
+                    f,
+                    "{unknown}, so old messages could push out current ones; if the header is your own, use `republish --force`"
+                );
+            }
+            Self::NotRouted(subject) => &format!(
+                "it does not listen on {}; select other messages, or name another stream with --stream",
+                subject.escape_debug()
             ),
-        }),
-        None => Ok(RepublishPlan {
-            sequences: lacking.iter().map(|candidate| candidate.sequence).collect(),
-            protects_values,
-            summary,
-        }),
-    }
-}
-
-/// Finds a reason for which the stream would store something else than the message, or another stream would store it.
-fn find_obstacle(stream: &StreamInfo, lacking: &[&Candidate]) -> Option<String> {
-    let patterns = stream.settings().subjects();
-    let patterns: Vec<SubjectPattern> = patterns.filter_map(|text| text.parse().ok()).collect();
-    let is_routed = |subject: &str| {
-        !subject.contains(char::REPLACEMENT_CHARACTER)
-            && patterns
-                .iter()
-                .any(|pattern| pattern.matches(subject.as_bytes()))
-    };
-
-    if lacking.is_empty() {
-        None
-    } else if stream.config["subject_transform"].is_object() {
-        Some(String::from(
-            "it would transform the subjects a second time",
-        ))
-    } else if stream.config["allow_msg_counter"] == true {
-        Some(String::from("a counter stream takes only increments"))
-    } else if let Some(rollup) = lacking.iter().find(|candidate| candidate.rolls_up_stream) {
-        Some(format!(
-            "message {} is a rollup, which would remove all others",
-            rollup.sequence
-        ))
-    } else {
-        let stray = lacking
-            .iter()
-            .find(|candidate| !is_routed(&candidate.subject))?;
-        Some(format!(
-            "it does not listen on {}, the subject of message {}; select other messages, or name another stream with --stream",
-            stray.subject, stray.sequence
-        ))
-    }
-}
-
-/// Old messages must not push out newer ones.
-fn find_eviction(stream: &StreamInfo, lacking: &[&Candidate]) -> Option<String> {
-    let limits = rules_of(stream).limits;
-    let messages = lacking.len() as u64;
-    let bytes: u64 = lacking.iter().map(|candidate| candidate.bytes).sum();
-    let exceeds = |limit: Option<u64>, stored: u64, added: u64| {
-        added > 0 && limit.is_some_and(|limit| stored.saturating_add(added) > limit)
-    };
-    let evicts = exceeds(limits.messages, stream.state.messages, messages)
-        || exceeds(limits.bytes, stream.state.bytes, bytes);
-    evicts.then(|| {
-        format!(
-            "its limits would evict other messages for these {}; select fewer, raise the limits, or pass --force",
-            count(messages, "message")
+            Self::ValueRejected(subject) => {
+                &format!("it would reject a part of an object, on {subject}")
+            }
+            Self::NoAcknowledgements => {
+                "it has no_ack, so nothing would show whether a message was stored"
+            }
+            Self::Transformed => "it would transform the subjects a second time",
+            Self::Sealed => "it is sealed",
+            Self::RollsUpStream => "a selected message is a rollup, which would remove all others",
+            Self::Evicts => {
+                "its limits would evict other messages for these; select fewer, or raise the limits"
+            }
+            Self::Full => {
+                "its limits have no room for these messages; select fewer, or raise the limits"
+            }
+        };
+        write!(
+            f,
+            "{reason}; `restore stream --if-exists replace --keep-newer` needs no publish"
         )
-    })
+    }
 }

@@ -1,6 +1,5 @@
 //! Executes the plans of restores, and undoes those that fail.
 
-mod keep_newer;
 mod proof;
 pub(super) mod replace;
 pub(super) mod restore_account;

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::keep_newer::MergedRestore;
 use super::proof::ChunkProbe;
 use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 
+use crate::backup::plan::kept_stream::MergedRestore;
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
@@ -139,6 +139,7 @@ impl RestoreJob<'_> {
         mark_replaced(directory, true)?;
 
         let checked = async {
+            self.plan.check_unchanged(&guard.config)?;
             let merged = self.merge_newer(Some(directory)).await?;
             self.check_deletion(&missing, chunk_probe).await?;
             Ok(merged)
@@ -279,7 +280,7 @@ fn is_recorded_account(directory: &Path) -> bool {
 
 /// Returns an unused path next to a backup, named after the stream and the current time. The path is never inside
 /// the backup of an account or a system, where it would count as a part of that backup, and be deleted with it.
-pub(crate) fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
+pub fn path_next_to(backup: &Path, stream: &str) -> PathBuf {
     let format = format_description!("[year][month][day]-[hour][minute][second]");
     let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
     let name = format!("{stream}{REPLACED_INFIX}{now}");

@@ -17,10 +17,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
 use crate::backup::plan::plan_stream::plan_restore;
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
-use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::{JobTurn, RestoreJob, run_until};
 use crate::backup::restore_marker::{MarkerOwner, find_owner};
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
@@ -152,7 +152,9 @@ pub(super) fn restore_into<'a>(
         if let Some(plan) = changed_plan {
             summary.messages = plan.messages;
             summary.last_sequence = plan.last_sequence;
+            summary.consumers = plan.durable_consumers().count();
             summary.notes = plan.notes;
+            summary.missing = plan.missing;
         }
         summary.notes.extend(comparison.missing_messages.notes());
         summary.notes.extend(job.unchecked.get().cloned());

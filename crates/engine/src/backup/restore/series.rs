@@ -11,8 +11,8 @@ use crate::backup::Progress;
 use crate::backup::error::Result;
 use crate::backup::options::RestoreOptions;
 use crate::backup::plan::restore_plan::RestorePlan;
-use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::reservations::Reservations;
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
 

@@ -43,7 +43,7 @@ pub(super) fn staged_config(
     if plan.settings().is_interest() && !plan.consumers.is_empty() {
         config.insert(String::from("retention"), Value::from("limits"));
     }
-    if plan.lifts_consumer_limit {
+    if plan.lifts_consumer_limit() {
         config.insert(
             String::from("max_consumers"),
             Value::from(NO_CONSUMER_LIMIT),

@@ -15,9 +15,9 @@ use crate::backup::options::{IfExists, RestoreOptions};
 use crate::backup::overrides::Overrides;
 use crate::backup::plan::plan_stream::plan_restore_into;
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
-use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::RestoreJob;
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use lifeboat_archive::model::config::StreamConfig;
 

@@ -28,7 +28,9 @@ pub(crate) struct RawClient(mpsc::Sender<Request>);
 
 struct Request {
     subject: String,
-    body: String,
+    /// The end of the protocol line, and the message.
+    content: Vec<u8>,
+    has_headers: bool,
     responses: mpsc::Sender<Result<RawMessage>>,
 }
 
@@ -73,10 +75,27 @@ impl RawClient {
         body: String,
         most: usize,
     ) -> mpsc::Receiver<Result<RawMessage>> {
-        let ((responses, receiver), subject) = (mpsc::channel(most), subject.to_owned());
+        self.publish(subject, &[], body.as_bytes(), most)
+    }
+
+    /// Like [`Self::request`], with a header block. The subject must have no white space.
+    pub(crate) fn publish(
+        &self,
+        subject: &str,
+        headers: &[u8],
+        payload: &[u8],
+        most: usize,
+    ) -> mpsc::Receiver<Result<RawMessage>> {
+        let total = headers.len() + payload.len();
+        let sizes = match headers.len() {
+            0 => format!("{total}\r\n"),
+            length => format!("{length} {total}\r\n"),
+        };
+        let (responses, receiver) = mpsc::channel(most);
         let _queued = self.0.try_send(Request {
-            subject,
-            body,
+            subject: subject.to_owned(),
+            content: [sizes.as_bytes(), headers, payload, b"\r\n"].concat(),
+            has_headers: !headers.is_empty(),
             responses,
         });
         receiver
@@ -92,10 +111,12 @@ async fn serve(
     loop {
         let outgoing = tokio::select! {
             request = requests.recv() => {
-                let Some(request) = request else { return Ok(()) };
+                let Some(mut request) = request else { return Ok(()) };
                 number += 1;
-                let (reply, Request { subject, body, .. }) = (format!("{inbox}.{number}"), &request);
-                let text = format!("PUB {subject} {reply} {}\r\n{body}\r\n", body.len());
+                let reply = format!("{inbox}.{number}");
+                let verb = if request.has_headers { "HPUB" } else { "PUB" };
+                let start = format!("{verb} {} {reply} ", request.subject);
+                let text = [start.into_bytes(), std::mem::take(&mut request.content)].concat();
                 open.retain(|_, one| !one.responses.is_closed());
                 open.insert(reply, request);
                 Some(text)
@@ -109,10 +130,10 @@ async fn serve(
 }
 
 /// Passes a frame to its requests. Returns what the server expects in return.
-fn dispatch(frame: Frame, open: &HashMap<String, Request>) -> Option<String> {
+fn dispatch(frame: Frame, open: &HashMap<String, Request>) -> Option<Vec<u8>> {
     match frame {
         Frame::Message(reply, message) => drop(open.get(&reply)?.responses.try_send(Ok(message))),
-        Frame::Line(line) if line == "PING" => return Some(String::from("PONG\r\n")),
+        Frame::Line(line) if line == "PING" => return Some(b"PONG\r\n".to_vec()),
         Frame::Line(line) => {
             let (_, subject) = violations::parse(line.strip_prefix("-ERR '")?)?;
             for request in open.values().filter(|one| one.subject == subject) {

@@ -41,8 +41,8 @@ impl Socket {
         }
     }
 
-    pub(super) async fn send(&mut self, text: &str) -> io::Result<()> {
-        self.transport.write_all(text.as_bytes()).await?;
+    pub(super) async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.transport.write_all(bytes).await?;
         self.transport.flush().await
     }
 

@@ -71,7 +71,7 @@ pub(super) async fn log_in(
         fields[name] = value;
     }
     let lines = format!("CONNECT {fields}\r\nSUB {inbox}.* 1\r\nPING\r\n");
-    socket.send(&lines).await?;
+    socket.send(lines.as_bytes()).await?;
     loop {
         match socket.next_frame().await? {
             Frame::Line(line) if line == "PONG" => return Ok(socket),

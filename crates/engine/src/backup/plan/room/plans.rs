@@ -16,9 +16,9 @@ use super::wording::{
 use crate::backup::options::IfExists;
 use crate::backup::plan::placement::Placement;
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
-use crate::backup::plan::stream_backup::StreamBackup;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::plan::upload_form::{SizeLimit, StreamSize, reservation_of, stored_bytes};
+use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::StreamInfo;
 use crate::survey::RollCall;
 use lifeboat_archive::model::config::Storage;

@@ -7,9 +7,10 @@ use std::collections::HashMap;
 
 use super::merge::Repair;
 use super::objects::ChunkOwners;
-use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta, split_object_subject};
+use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
+use lifeboat_archive::model::effects::split_object_subject;
 use lifeboat_archive::{ArchiveFormat, Sequences};
 
 /// The number of subjects that are read together. Their messages are read soon after their last one.

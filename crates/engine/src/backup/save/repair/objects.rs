@@ -5,30 +5,21 @@ use std::collections::HashMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
-use serde::Deserialize;
 
 use super::merge::Repair;
-use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, split_object_subject};
+use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
+use lifeboat_archive::model::effects::ObjectMeta;
 use lifeboat_archive::{Message, Sequences};
 
 /// How many versions of an object are tried.
 const MAX_VERSIONS: usize = 20;
 
-#[derive(Deserialize)]
-struct Meta {
-    nuid: String,
-    #[serde(default)]
-    chunks: u64,
-}
-
 /// Returns the subject and the number of the chunks that a message with metadata names. Links and deleted objects have none.
 fn chunks_of(message: &Message<'_>) -> Option<(String, u64)> {
-    let (bucket, _) = split_object_subject(message.subject).filter(|(_, kind)| *kind == b"M")?;
-    let meta: Meta = serde_json::from_slice(message.payload).ok()?;
-    let subject = format!("$O.{}.C.{}", String::from_utf8_lossy(bucket), meta.nuid);
-    (meta.chunks > 0).then_some((subject, meta.chunks))
+    let meta = ObjectMeta::of(message.subject, message.payload)?;
+    Some((meta.chunk_subject()?, meta.chunks))
 }
 
 /// The chunks in an archive, and the metadata that names them.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
+use lifeboat_archive::model::effects::ObjectPart;
 use lifeboat_archive::{ArchiveError, Message, Sequences, VisitResult};
 
 /// Maximum number of subjects, which take up to 800 MiB.
@@ -26,20 +27,14 @@ impl SubjectHasher {
     }
 }
 
-/// Returns the bucket and the kind of a subject `$O.<bucket>.<kind>.<name>`.
-pub(super) fn split_object_subject(subject: &[u8]) -> Option<(&[u8], &[u8])> {
-    let mut tokens = subject.strip_prefix(b"$O.")?.split(|byte| *byte == b'.');
-    Some((tokens.next()?, tokens.next()?))
-}
-
 /// Whether a subject has the metadata of an object.
 pub(super) fn is_meta(subject: &[u8]) -> bool {
-    split_object_subject(subject).is_some_and(|(_, kind)| kind == b"M")
+    ObjectPart::of(subject) == Some(ObjectPart::Meta)
 }
 
 /// Whether a subject has the chunks of an object.
 pub(super) fn is_chunk(subject: &[u8]) -> bool {
-    split_object_subject(subject).is_some_and(|(_, kind)| kind == b"C")
+    ObjectPart::of(subject) == Some(ObjectPart::Chunk)
 }
 
 /// The messages of one subject.

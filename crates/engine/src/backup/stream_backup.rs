@@ -116,7 +116,7 @@ impl StreamBackup {
     }
 
     /// Returns a time after which it has no message. Backups of other tools can lack that.
-    pub(super) fn end_time_ns(&self) -> Option<i64> {
+    pub(crate) fn end_time_ns(&self) -> Option<i64> {
         self.last_time_ns().max(self.taken_at_ns())
     }
 
@@ -125,7 +125,7 @@ impl StreamBackup {
         parse_time_ns(&self.files.state()?.last_ts)
     }
 
-    pub(super) fn taken_at_ns(&self) -> Option<i64> {
+    pub(crate) fn taken_at_ns(&self) -> Option<i64> {
         parse_time_ns(&self.files.manifest.as_ref()?.taken_at)
     }
 

@@ -3,15 +3,16 @@
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use lifeboat_archive::Message;
+use lifeboat_archive::model::effects::{HeaderBlock, exact_header};
 
 /// A message that is published again gets a new time. This header has the first one, in nanoseconds since 1970.
-pub(crate) const ORIGINAL_TIME_HEADER: &str = "Lifeboat-Original-Time";
+const ORIGINAL_TIME_HEADER: &str = "Lifeboat-Original-Time";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct MessageId {
     pub(crate) time_ns: i64,
     /// A coarse clock can give several messages the same time.
-    content: u64,
+    pub(crate) content: u64,
 }
 
 impl MessageId {
@@ -24,13 +25,18 @@ impl MessageId {
 }
 
 pub(crate) fn original_time_ns(message: &Message<'_>) -> i64 {
-    let stated = message.header(ORIGINAL_TIME_HEADER);
+    let stated = exact_header(message.headers, ORIGINAL_TIME_HEADER);
     stated
-        .and_then(|text| text.parse().ok())
+        .and_then(|value| str::from_utf8(value).ok()?.parse().ok())
         .unwrap_or(message.time_ns)
 }
 
-pub(super) fn digest(content: impl Hash) -> u64 {
+/// Adds the header by which a later run recognizes the message.
+pub(crate) fn marked(headers: HeaderBlock, original_time_ns: i64) -> HeaderBlock {
+    headers.with(ORIGINAL_TIME_HEADER, original_time_ns)
+}
+
+pub(crate) fn digest(content: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     content.hash(&mut hasher);
     hasher.finish()

@@ -1,0 +1,66 @@
+//! Gives a consumer a position that no request can set. A server takes any position from the archive of a stream, so the stream is
+//! replaced by itself, with this consumer added.
+
+use std::path::Path;
+
+use futures_util::future::BoxFuture;
+
+use crate::backup::Progress;
+use crate::backup::error::Result;
+use crate::backup::options::{IfExists, RestoreOptions};
+use crate::backup::plan::plan_stream::plan_alone;
+use crate::backup::plan::target_account::{Keeping, TargetAccount};
+use crate::backup::restore::restore_stream::restore_as_planned;
+use crate::backup::save::backup_stream::back_up_replaced;
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::summary::RestoreSummary;
+use crate::jetstream::Connection;
+use lifeboat_archive::Consumer;
+use lifeboat_archive::offline::Staging;
+
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Reload {
+    pub(super) stream: String,
+    pub(super) consumer: Consumer,
+}
+
+impl Reload {
+    /// Publishers get errors meanwhile. The replaced stream stays in the directory `keep_old`.
+    ///
+    /// # Errors
+    /// Those of a replacement that keeps the existing stream.
+    pub fn execute<'a>(
+        &'a self,
+        connection: &'a Connection,
+        keep_old: &'a Path,
+        progress: &'a dyn Progress,
+        stop: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, Result<RestoreSummary>> {
+        Box::pin(async move {
+            let parent = keep_old
+                .parent()
+                .filter(|parent| parent.file_name().is_some());
+            let scratch = Staging::create_transient(parent.unwrap_or(Path::new(".")))?;
+            let directory = scratch.path().join("existing");
+            back_up_replaced(connection, &self.stream, &directory).await?;
+            let mut backup = StreamBackup::open(&directory).await?;
+            backup.consumers = vec![self.consumer.clone()];
+            backup.files.saved_consumers.clear();
+
+            let options = RestoreOptions {
+                if_exists: IfExists::Replace,
+                keep_old: Some(keep_old.to_owned()),
+                ..RestoreOptions::default()
+            };
+            let mut target = TargetAccount::fetch(connection).await?;
+            target.keeping = Some(Keeping {
+                back_up: back_up_replaced,
+                only_consumer: Some(self.consumer.name.clone()),
+            });
+            let plan = plan_alone(&target, &backup, &options).await?;
+            plan.check()?;
+            restore_as_planned(connection, &backup, plan, &options, progress, stop).await
+        })
+    }
+}

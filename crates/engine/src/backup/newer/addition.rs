@@ -1,0 +1,37 @@
+//! The state of a merge between its steps.
+
+use super::content::after;
+use super::placement::Placement;
+use super::progress::History;
+use super::report::MergeReport;
+use lifeboat_archive::Sequences;
+
+/// One replaced stream on its way into the merged one. All sequences are those of the merged stream.
+pub(super) struct Addition {
+    pub(super) history: History,
+    /// Whether it was created after the backup, and began at its first sequence.
+    pub(super) is_new: bool,
+    pub(super) placement: Placement,
+    pub(super) live: Sequences,
+    /// The messages that only the backup has.
+    pub(super) lacking: Sequences,
+    /// The live messages that the stream had removed before the backup.
+    pub(super) earlier: Sequences,
+    /// The live messages that may leave for a later one of their subject.
+    pub(super) replaceable: Sequences,
+    pub(super) report: MergeReport,
+}
+
+impl Addition {
+    /// Returns the live messages that are not `retained`, with their sequences in the replaced stream. After a rollback, the backup
+    /// can show that a job up to `saved_end` is finished.
+    pub(super) fn find_unclaimed(&self, retained: &Sequences, saved_end: u64) -> Sequences {
+        let finished_end = if self.history == History::Parted {
+            saved_end
+        } else {
+            0
+        };
+        self.placement
+            .originals_of(&after(&(&self.live - retained), finished_end))
+    }
+}

@@ -1,0 +1,49 @@
+//! Some messages of an archive.
+
+use crate::backup::stream_backup::StreamBackup;
+use lifeboat_archive::{Archive, Message, Result, Sequences};
+
+#[derive(Clone, Copy)]
+pub(super) struct Content<'a> {
+    pub(super) archive: &'a Archive,
+    pub(super) messages: &'a Sequences,
+}
+
+impl<'a> Content<'a> {
+    pub(super) fn of(backup: &'a StreamBackup) -> Self {
+        Self {
+            archive: &backup.archive,
+            messages: &backup.scan.live,
+        }
+    }
+
+    pub(super) fn only(self, messages: &'a Sequences) -> Self {
+        Self { messages, ..self }
+    }
+
+    pub(super) fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
+        if self.messages.is_empty() {
+            return Ok(());
+        }
+        self.archive.messages(Some(self.messages), &mut |message| {
+            visit(message);
+            Ok(())
+        })
+    }
+}
+
+/// Returns the sequences up to `last`.
+pub(super) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
+    let mut part = sequences.clone();
+    if let Some(next) = last.checked_add(1) {
+        part.remove_range(next..);
+    }
+    part
+}
+
+/// Returns the sequences above `last`.
+pub(super) fn after(sequences: &Sequences, last: u64) -> Sequences {
+    let mut part = sequences.clone();
+    part.remove_range(..=last);
+    part
+}

@@ -1,0 +1,279 @@
+//! Says what a merge has done, and what it could not bring back.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::consumers::{MergedConsumers, Misfit};
+use super::selection::{LeftOut, Obstacle};
+use crate::backup::undo::{CounterRepairs, first_of};
+use lifeboat_archive::Sequences;
+use lifeboat_archive::model::count;
+use lifeboat_archive::model::effects::Meaning;
+
+#[derive(Debug, Default)]
+pub(crate) struct MergeReport {
+    pub(super) meaning: Option<Meaning>,
+    /// The messages that only the backup had.
+    pub(super) returned: u64,
+    pub(super) left_out: LeftOut,
+    /// The messages that only the replaced stream had.
+    pub(super) newer: u64,
+    pub(super) renumbered_from: Option<u64>,
+    /// Live messages that the stream had removed before the backup, and removes again.
+    pub(super) outdated: u64,
+    pub(super) copied_again: u64,
+    /// Live messages of a copy that it can neither keep nor copy again.
+    pub(super) lost_copies: u64,
+    /// The keys or objects that stay deleted.
+    pub(super) deleted: u64,
+    pub(super) counters: CounterRepairs,
+    pub(super) consumers: ConsumerReport,
+}
+
+/// The maps have the names of consumers.
+#[derive(Debug, Default)]
+pub(super) struct ConsumerReport {
+    returned: Vec<String>,
+    /// They have returned too, but servers manage them.
+    serving_copies: Vec<String>,
+    left_out: BTreeMap<String, Misfit>,
+    delivered_since: BTreeMap<String, Sequences>,
+    skipped: BTreeMap<String, Sequences>,
+    possible_repeats: BTreeMap<String, u64>,
+    /// Jobs that a queue does not get back, because they were delivered since the backup.
+    delivered_jobs: Sequences,
+    /// Jobs that a queue does not get back, because no consumer would receive them.
+    unclaimed_jobs: u64,
+}
+
+impl MergeReport {
+    pub(super) fn add_consumers(&mut self, consumers: &MergedConsumers, lacking: &Sequences) {
+        let lasting = consumers
+            .live
+            .iter()
+            .filter(|progress| !progress.is_short_lived());
+        for progress in lasting.clone() {
+            self.add_repeats(progress.name(), progress.possible_repeats);
+        }
+        let report = &mut self.consumers;
+        for consumer in &consumers.returning {
+            let names = if consumer.is_sourcing() {
+                &mut report.serving_copies
+            } else {
+                &mut report.returned
+            };
+            names.push(consumer.name.clone());
+        }
+        report.left_out.clone_from(&consumers.left_out);
+
+        let dropped = (lacking & &consumers.retained_before) - &consumers.retained;
+        for progress in lasting {
+            let name = || progress.name().to_owned();
+            report.delivered_jobs |= &progress.delivered_since & &dropped;
+            let delivered = &progress.delivered_since - &dropped;
+            if !delivered.is_empty() {
+                report.delivered_since.insert(name(), delivered);
+            }
+            if !progress.skipped.is_empty() {
+                report.skipped.insert(name(), progress.skipped.clone());
+            }
+        }
+        report.unclaimed_jobs = (dropped - &report.delivered_jobs).len();
+    }
+
+    pub(super) fn add_repeats(&mut self, consumer: &str, messages: u64) {
+        if messages > 0 {
+            *self
+                .consumers
+                .possible_repeats
+                .entry(consumer.to_owned())
+                .or_default() += messages;
+        }
+    }
+
+    /// Whether a consumer comes from the backup, and not from the replaced stream.
+    pub(crate) fn has_returned(&self, consumer: &str) -> bool {
+        let mut names = self
+            .consumers
+            .returned
+            .iter()
+            .chain(&self.consumers.serving_copies);
+        names.any(|name| name == consumer)
+    }
+
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let renumbering =
+            (self.renumbered_from).map(|first| format!(", with new sequences from {first} on"));
+        let summary = format!(
+            "it gets {} of the backup back, and keeps {}{}",
+            count(self.returned, "message"),
+            count(self.newer, "newer message"),
+            renumbering.unwrap_or_default()
+        );
+        let others = [
+            about(self.outdated, |messages| {
+                format!(
+                    "the stream had overwritten, evicted or finished {messages} of the replaced stream before the backup; only its saved copy has them"
+                )
+            }),
+            about(self.copied_again, |messages| {
+                format!(
+                    "it copies {messages} from its upstreams again, and its consumers receive them again"
+                )
+            }),
+            about(self.left_out.evicted, |messages| {
+                format!("its limits evict the oldest {messages} of the backup for the newer ones")
+            }),
+            about(self.left_out.expired, |messages| {
+                format!(
+                    "the age limit has passed for {messages} of the backup; --set max_age=0 lifts that of the stream"
+                )
+            }),
+            self.describe_deleted(),
+            self.counters.describe_carries(),
+        ];
+        let others = others.into_iter().chain(self.consumers.notes()).flatten();
+        [summary].into_iter().chain(others).collect()
+    }
+
+    /// Returns what the stream lacks afterwards.
+    pub(crate) fn missing(&self) -> Vec<String> {
+        let own = [
+            about(self.left_out.missing, |messages| {
+                format!(
+                    "its current limits leave no room for {messages} of the backup; repeat the restore with higher ones, such as --set max_msgs=-1, or read them with `lifeboat cat`"
+                )
+            }),
+            about(self.lost_copies, |messages| {
+                format!(
+                    "only the saved copy of the replaced stream has {messages} that its upstream lacks; with those, it would skip or contradict messages of that upstream"
+                )
+            }),
+            self.counters.describe_unknown(),
+        ];
+        own.into_iter()
+            .chain(self.consumers.missing())
+            .flatten()
+            .collect()
+    }
+
+    fn describe_deleted(&self) -> Option<String> {
+        let noun = if self.meaning == Some(Meaning::Objects) {
+            "object"
+        } else {
+            "key"
+        };
+        (self.deleted > 0).then(|| {
+            format!(
+                "clients have deleted {} since the backup, and deletions stay; `lifeboat restore {noun}s` undoes them",
+                count(self.deleted, noun)
+            )
+        })
+    }
+}
+
+impl ConsumerReport {
+    fn notes(&self) -> [Option<String>; 4] {
+        let repeats = self.possible_repeats.iter();
+        let repeats = repeats.map(|(name, repeats)| format!("{name} up to {repeats}"));
+        [
+            listing(
+                "these consumers return at their positions in the backup",
+                self.returned.clone(),
+            ),
+            listing(
+                "these consumers do not return, because others receive their jobs now",
+                self.left_out_for(|misfit| misfit == Misfit::Succeeded),
+            ),
+            listing(
+                "by their counts of deliveries, consumers have received messages of the backup since, and do not receive them again unless you move them with `lifeboat restore consumer`",
+                describe_ranges(&self.delivered_since),
+            ),
+            listing(
+                "consumers can receive messages again that they have finished, because the server does not show which",
+                repeats.collect(),
+            ),
+        ]
+    }
+
+    fn missing(&self) -> [Option<String>; 4] {
+        let last_job = self.delivered_jobs.max().unwrap_or(0);
+        [
+            about(self.delivered_jobs.len(), |messages| {
+                format!(
+                    "consumers have made deliveries since the backup, so its first waiting jobs ({messages}) count as finished, and are left out; if some were not, `lifeboat republish --to {last_job}` adds them"
+                )
+            }),
+            about(self.unclaimed_jobs, |messages| {
+                format!(
+                    "the queue would drop {messages} of the backup, because no consumer can receive them; create one, and add them with `lifeboat republish`"
+                )
+            }),
+            listing(
+                "consumers do not receive restored messages, because they would have to repeat finished ones; `lifeboat restore consumer --if-exists replace` moves them back",
+                describe_ranges(&self.skipped),
+            ),
+            listing(
+                "these consumers of the backup do not return, because the current settings of the stream reject them",
+                self.left_out_for(|misfit| misfit != Misfit::Succeeded),
+            ),
+        ]
+    }
+
+    fn left_out_for(&self, is_reason: impl Fn(Misfit) -> bool) -> Vec<String> {
+        let consumers = self
+            .left_out
+            .iter()
+            .filter(|(_, misfit)| is_reason(**misfit));
+        consumers.map(|(name, _)| name.clone()).collect()
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unknown(unknown) => {
+                write!(f, "{unknown}, so old messages could push out current ones")
+            }
+            Self::NoRoom { messages, limits } => write!(
+                f,
+                "its limits have no room for {} of the backup beside the newer ones, and a full stream rejects its publishers; raise them above {} with --set",
+                count(*messages, "message"),
+                limits.join(" and ")
+            ),
+            Self::EvictsLive(messages) => write!(
+                f,
+                "its limits would evict {} that it has now; raise them with --set",
+                count(*messages, "message")
+            ),
+            Self::DropsUnclaimed(messages) => write!(
+                f,
+                "the queue has {} that no consumer waits for, which the server would drop; purge them, or use `lifeboat republish`",
+                count(*messages, "message")
+            ),
+            Self::BeforeFirstSequence => f.write_str(
+                "the server would remove the messages before its first_seq; pass --set first_seq=0",
+            ),
+        }
+    }
+}
+
+/// Words a number of messages, unless it is 0.
+fn about(messages: u64, sentence: impl FnOnce(String) -> String) -> Option<String> {
+    (messages > 0).then(|| sentence(count(messages, "message")))
+}
+
+fn listing(sentence: &str, items: Vec<String>) -> Option<String> {
+    (!items.is_empty()).then(|| format!("{sentence}: {}", first_of(items)))
+}
+
+fn describe_ranges(by_consumer: &BTreeMap<String, Sequences>) -> Vec<String> {
+    let describe = |(name, messages): (&String, &Sequences)| {
+        let first = messages.min().unwrap_or(0);
+        format!(
+            "{name} {} from sequence {first} on",
+            count(messages.len(), "message")
+        )
+    };
+    by_consumer.iter().map(describe).collect()
+}

@@ -1,0 +1,134 @@
+//! Chooses the objects that a store gets back.
+//!
+//! An object is uploaded as a client would: its chunks under a new ID, and then the message that names them. So it appears whole or
+//! not at all, and shares no chunk with an object that was renamed.
+
+use super::entry::{Entry, Place};
+use super::publication::{Choice, Publication, Role};
+use super::situation::{Situation, Versions};
+use super::summary::ValueCounts;
+use super::values::{Decision, decide_undo, describe_unmatched};
+use crate::backup::undo::marked;
+
+/// The length of the IDs that clients give to objects.
+const ID_LENGTH: usize = 22;
+
+pub(super) fn choose(situation: &Situation<'_>) -> Choice {
+    let mut choice = Choice::new(situation);
+    let mut counts = ValueCounts::default();
+    for versions in situation.versions().values() {
+        let decision = decide(situation, versions);
+        if let Decision::Restore(object) | Decision::Overwrite(object) = decision {
+            let Some(upload) = upload_of(situation, object, versions.live.last().copied()) else {
+                let name = object.object.as_ref().map_or("", |meta| &meta.name);
+                choice.summary.missing.push(format!(
+                    "the backup lacks chunks of object {name:?}; choose another backup"
+                ));
+                continue;
+            };
+            choice.publications.extend(upload);
+        }
+        choice.count(decision, &mut counts);
+    }
+    choice.summary.present = counts.unchanged;
+    choice.summary.values = Some(counts);
+    if let Some(undo) = &situation.options.undo {
+        choice
+            .summary
+            .missing
+            .extend(describe_unmatched(situation, undo));
+    }
+    choice
+}
+
+fn decide<'a>(situation: &Situation<'_>, versions: &Versions<'a>) -> Decision<'a> {
+    // A restored object has a new ID, but the time of the saved one.
+    let is_same = |wanted: &Entry, current: &Entry| wanted.id.time_ns == current.id.time_ns;
+    let saved = versions
+        .saved
+        .last()
+        .copied()
+        .filter(|saved| !saved.is_deletion());
+    let current = versions.live.last().copied();
+    if let Some((saved, current)) = saved.zip(current)
+        && is_same(saved, current)
+        && situation.broken_objects.contains(&current.sequence)
+    {
+        return Decision::Restore(saved);
+    }
+    if let Some(undo) = &situation.options.undo {
+        return decide_undo(situation, undo, versions, is_same);
+    }
+
+    match (saved, current) {
+        (None, _) => Decision::DeletedBefore,
+        (Some(saved), Some(current)) if is_same(saved, current) => Decision::Unchanged,
+        (Some(saved), _) if situation.is_expired(saved) => Decision::Expired,
+        (Some(saved), None) => Decision::Restore(saved),
+        (Some(saved), Some(current)) => {
+            match (situation.options.is_forced, current.is_deletion()) {
+                (true, true) => Decision::Restore(saved),
+                (true, false) => Decision::Overwrite(saved),
+                (false, true) => Decision::DeletedSince,
+                (false, false) => Decision::WrittenSince,
+            }
+        }
+    }
+}
+
+/// Returns `None` if the backup does not have the whole object.
+fn upload_of(
+    situation: &Situation<'_>,
+    object: &Entry,
+    current: Option<&Entry>,
+) -> Option<Vec<Publication>> {
+    let meta = object
+        .object
+        .as_ref()
+        .filter(|_| object.place == Place::Backup)?;
+    let chunks = match meta.chunk_subject() {
+        Some(subject) => &situation.saved.chunks.get(&subject)?[..],
+        None => &[],
+    };
+    let bytes: u64 = chunks.iter().map(|chunk| chunk.payload_bytes as u64).sum();
+    let is_whole = chunks.len() as u64 == meta.chunks
+        && (chunks.is_empty() || bytes == meta.size)
+        && chunks.iter().all(|chunk| chunk.sequence < object.sequence);
+    if !is_whole {
+        return None;
+    }
+
+    let id: String = std::iter::repeat_with(fastrand::alphanumeric)
+        .take(ID_LENGTH)
+        .collect();
+    let subject = meta.chunk_subject_for(&id);
+    let mut upload: Vec<_> = chunks
+        .iter()
+        .map(|chunk| Publication::of(chunk, Role::Chunk))
+        .collect();
+    for chunk in &mut upload {
+        chunk.subject.clone_from(&subject);
+    }
+
+    let is_shared = |chunks: &String| {
+        let owners = situation
+            .live
+            .iter()
+            .filter(|entry| entry.chunk_subject().as_ref() == Some(chunks));
+        owners.count() > 1
+    };
+    let role = Role::Object {
+        replaced_chunks: current
+            .and_then(Entry::chunk_subject)
+            .filter(|chunks| !is_shared(chunks)),
+        chunks: subject,
+        id,
+    };
+    let mut name = Publication::of(object, role);
+    name.headers = marked(name.headers, object.id.time_ns);
+    upload.push(name);
+    for publication in &mut upload {
+        publication.headers = std::mem::take(&mut publication.headers).without_id();
+    }
+    Some(upload)
+}

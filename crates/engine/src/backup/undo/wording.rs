@@ -1,0 +1,36 @@
+//! Refusals, and lists in sentences.
+
+use std::fmt::Display;
+
+use serde_json::{Map, Value};
+
+use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::model::effects::StreamModel;
+
+/// The most items that a sentence names.
+const MAX_NAMED: usize = 10;
+
+pub(crate) fn refusal(stream: &str, reason: impl Display) -> BackupError {
+    BackupError::NotRestorable {
+        stream: stream.to_owned(),
+        reasons: reason.to_string(),
+    }
+}
+
+/// Returns the model of a stream, or refuses a stream with a setting that can remove messages in an unknown way.
+pub(crate) fn model_of(stream: &str, config: &Map<String, Value>) -> Result<StreamModel> {
+    StreamModel::of(config).map_err(|unknown| {
+        let reason = format_args!("{unknown}, so old messages could push out current ones");
+        refusal(stream, reason)
+    })
+}
+
+/// Joins the first items, and counts the others.
+pub(crate) fn first_of(mut items: Vec<String>) -> String {
+    if items.len() > MAX_NAMED {
+        let more = items.len() - MAX_NAMED;
+        items.truncate(MAX_NAMED);
+        items.push(format!("and {more} more"));
+    }
+    items.join(", ")
+}

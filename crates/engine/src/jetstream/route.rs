@@ -1,0 +1,142 @@
+//! Publishes stored messages again: with the bytes of their headers, and to the stream that the API of this connection shows.
+//!
+//! With another domain or account, the subject of a message does not have to lead to that stream. Leaf connections block `$KV.>`, so
+//! clients put the prefix of the API before a key. Other subjects reach every stream that listens on them, also a local one.
+
+use bytes::Bytes;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::connection::Connection;
+use super::error::{RequestError, Result};
+use super::publish::{Acknowledgement, OutgoingMessage};
+use super::response::decode;
+use super::stream::StreamInfo;
+use lifeboat_archive::model::continuity::StreamKind;
+
+const LOCAL_API: &str = "$JS.API";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Route {
+    Direct,
+    /// The subject follows the prefix of the API.
+    Prefixed,
+    /// A stream of the connected domain and account would store the message too.
+    Shared {
+        local_stream: String,
+    },
+}
+
+impl Connection {
+    pub(crate) async fn route_to(&self, stream: &StreamInfo) -> Result<Route> {
+        #[derive(Deserialize)]
+        struct Account {
+            domain: Option<String>,
+        }
+        #[derive(Deserialize)]
+        struct Names {
+            streams: Option<Vec<String>>,
+        }
+        if self.api_prefix() == LOCAL_API {
+            return Ok(Route::Direct);
+        }
+        let local = self.with_api(LOCAL_API);
+        let account = local.call::<Account>("INFO", &json!({})).await;
+        if (account.as_ref())
+            .is_ok_and(|own| own.domain.is_some() && own.domain.as_deref() == self.domain())
+        {
+            return Ok(Route::Direct);
+        } else if StreamKind::of(stream.name()) == StreamKind::KeyValue {
+            return Ok(Route::Prefixed);
+        }
+        match account {
+            Err(RequestError::NoResponders(_)) => return Ok(Route::Direct),
+            Err(error) if error.is_not_enabled() => return Ok(Route::Direct),
+            account => account?,
+        };
+
+        for subject in stream.settings().subjects() {
+            let names: Names = local
+                .call("STREAM.NAMES", &json!({ "subject": subject }))
+                .await?;
+            if let Some(local_stream) = names.streams.into_iter().flatten().next() {
+                return Ok(Route::Shared { local_stream });
+            }
+        }
+        Ok(Route::Direct)
+    }
+
+    /// Like [`Self::publish`], with a header block. async-nats would trim, reorder or reject its lines.
+    pub(crate) async fn publish_exactly(
+        &self,
+        route: &Route,
+        subject: &str,
+        headers: &[u8],
+        payload: Bytes,
+    ) -> Result<Acknowledgement> {
+        let subject = match route {
+            Route::Prefixed => self.api_subject(subject),
+            Route::Direct | Route::Shared { .. } => subject.to_owned(),
+        };
+        let within = self.request_timeout();
+        let client = match self.raw_client().await {
+            Ok(client) => client,
+            // It has no WebSockets.
+            Err(error) => {
+                let message = OutgoingMessage {
+                    headers: parse_plain_headers(headers).ok_or(error)?,
+                    subject,
+                    payload,
+                };
+                return self.publish(&message, within).await;
+            }
+        };
+
+        let mut responses = client.publish(&subject, headers, &payload, 1);
+        let response = tokio::time::timeout(within, responses.recv()).await;
+        let response = response.map_err(|_| RequestError::timed_out(&subject, within))?;
+        let response = response
+            .ok_or_else(|| RequestError::disconnected(&subject)("the connection was lost"))??;
+        if response.headers.starts_with(b"NATS/1.0 503") {
+            return Err(RequestError::NoResponders(subject));
+        }
+        decode(&subject, &response.payload)
+    }
+
+    /// # Errors
+    /// If another stream than this one of the connection's API has sent the acknowledgement.
+    pub(crate) fn check_receiver(
+        &self,
+        stream: &str,
+        subject: &str,
+        acknowledgement: &Acknowledgement,
+    ) -> Result<()> {
+        let domain = acknowledgement.domain.as_deref();
+        if acknowledgement.stream == stream && self.domain().is_none_or(|own| Some(own) == domain) {
+            return Ok(());
+        }
+        Err(RequestError::unreadable(subject)(format!(
+            "stream {}{} has stored the message as sequence {}; connect to a server of the stream's own domain",
+            acknowledgement.stream,
+            domain
+                .map(|domain| format!(" of domain {domain}"))
+                .unwrap_or_default(),
+            acknowledgement.sequence
+        )))
+    }
+
+    fn domain(&self) -> Option<&str> {
+        self.api_prefix().strip_prefix("$JS.")?.strip_suffix(".API")
+    }
+}
+
+/// Returns `None` if a line is no UTF-8.
+fn parse_plain_headers(block: &[u8]) -> Option<Vec<(String, String)>> {
+    let lines = str::from_utf8(block).ok()?.lines().skip(1);
+    let fields = lines.filter_map(|line| line.split_once(':'));
+    Some(
+        fields
+            .map(|(name, value)| (name.to_owned(), value.trim().to_owned()))
+            .collect(),
+    )
+}
