@@ -3,6 +3,7 @@
 mod archive;
 mod checker;
 mod continuity;
+mod effects;
 mod generated;
 mod hostile;
 mod html_report;
@@ -10,6 +11,7 @@ mod recorded;
 mod restored_answers;
 mod scenario;
 mod streams;
+mod twin;
 
 use proptest::test_runner::{Config, RngSeed};
 
