@@ -503,6 +503,8 @@ cases! {
     #[ignore = "slow"]
     finished_work_is_not_repeated_on_three_nodes,
     queue_gets_back_the_jobs_that_were_not_delivered,
+    queue_guesses_no_jobs_after_a_purge_of_one_subject,
+    consumer_that_skips_restored_jobs_has_a_way_to_them,
     waiting_job_keeps_its_place_before_a_saved_one,
     #[ignore = "slow"]
     counter_gets_its_saved_total_once,

@@ -40,8 +40,9 @@ async def deleted_and_restarted_consumers_return_to_their_position(path: Path) -
             assert await consume(shop, "ORDERS", 4) == payloads[3:]
             await servers.expect(15, RESTORE, "--if-exists replace")
             await shop.api("CONSUMER.DELETE.ORDERS.worker")
-            await add_worker(shop, "ORDERS")
-            await servers.expect(0, f"{RESTORE} --if-exists replace")
+            await add_worker(shop, "ORDERS", max_deliver=7)
+            lost = "max_deliver 7 (saved: the default)"
+            await servers.expect(0, f"{RESTORE} --if-exists replace", lost)
             assert await consume(shop, "ORDERS", 4) == payloads[3:]
             info = await shop.api("CONSUMER.INFO.ORDERS.worker")
             assert info["config"]["description"] == "bills"

@@ -89,9 +89,47 @@ async def queue_gets_back_the_jobs_that_were_not_delivered(path: Path) -> None:
             newer = await shop.publish("JOBS", 3)
             await consume(shop, "JOBS", 2)
 
-            await servers.expect(12, KEEP, "count as finished", "republish --to 2")
+            for _ in range(2):
+                await servers.expect(12, KEEP, "count as finished", "--from 1 --to 2")
             assert await consume(shop, "JOBS", 5) == [*saved[2:], newer[2]]
             await expect_idle(shop, "JOBS")
+            await servers.expect(12, KEEP, "gets 0 messages", "--from 1 --to 6")
+
+
+async def queue_guesses_no_jobs_after_a_purge_of_one_subject(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("JOBS", retention="workqueue")
+        await add_worker(shop, "JOBS")
+        for job in ("eu1", "eu2", "us1", "us2"):
+            await put(shop, f"JOBS.{job[:2]}", job)
+        await servers.expect(0, f"backup stream JOBS b {SHOP}")
+        await shop.api("STREAM.PURGE.JOBS", {"filter": "JOBS.eu"})
+        assert await consume(shop, "JOBS", 2) == ["us1", "us2"]
+
+        await servers.expect(12, KEEP, "unknown what was purged", "--subject")
+        await expect_idle(shop, "JOBS")
+        await servers.expect(0, f"{REPUBLISH} --subject JOBS.eu")
+        assert await consume(shop, "JOBS", 2) == ["eu1", "eu2"]
+        await expect_idle(shop, "JOBS")
+
+
+async def consumer_that_skips_restored_jobs_has_a_way_to_them(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("JOBS", retention="interest")
+        await add_worker(shop, "JOBS", max_deliver=1)
+        await add_worker(shop, "JOBS", "slow")
+        saved = await shop.publish("JOBS", 3)
+        await servers.expect(0, f"backup stream JOBS b {SHOP}")
+        await shop.api("STREAM.PURGE.JOBS")
+        await shop.publish("JOBS", 1)
+        await consume(shop, "JOBS", 1)
+
+        await servers.expect(12, KEEP, "delete it", "worker 3 messages")
+        await shop.api("CONSUMER.DELETE.JOBS.worker")
+        await servers.expect(0, f"restore consumer b worker {SHOP}")
+        assert await consume(shop, "JOBS", 3) == saved
 
 
 async def waiting_job_keeps_its_place_before_a_saved_one(path: Path) -> None:

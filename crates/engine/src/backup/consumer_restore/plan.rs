@@ -12,9 +12,10 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::describe_changes;
 use crate::continuity::ask_about_history;
 use crate::jetstream::{Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, StreamInfo};
-use lifeboat_archive::model::config::ConsumerConfig;
+use lifeboat_archive::model::config::{ConsumerConfig, config_to_create};
 use lifeboat_archive::model::continuity::{Parting, Relation};
 use lifeboat_archive::model::{consumer_differences, count, did_you_mean, filter_patterns};
 use lifeboat_archive::{Consumer, ConsumerState, Sequences};
@@ -233,7 +234,7 @@ impl ConsumerPlan {
         let existing = target.consumer.as_ref()?;
         Some(if target.stream.settings().is_queue() {
             String::from(
-                "it exists, and its stream is a queue, which can drop jobs when a consumer is deleted or moved; it already receives every job that is left",
+                "it exists, and its stream is a queue, which can drop jobs when a consumer is deleted or moved; if it has skipped jobs, let it finish the others, and delete it first",
             )
         } else if if_exists == IfExists::Fail {
             format!(
@@ -278,6 +279,9 @@ impl ConsumerPlan {
                 "an interest stream keeps no jobs for a deleted consumer, so it does not receive those that no other consumer has waited for",
             ));
         }
+        let existing = target.consumer.as_ref();
+        self.notes
+            .extend(existing.and_then(|live| describe_replaced_settings(saved, live)));
         let Some(next) = self.next_sequence else {
             return;
         };
@@ -302,6 +306,19 @@ impl ConsumerPlan {
             ));
         }
     }
+}
+
+fn describe_replaced_settings(saved: &Consumer, live: &ConsumerInfo) -> Option<String> {
+    let changes = consumer_differences(
+        &config_to_create(&saved.config),
+        &config_to_create(&live.config),
+    );
+    (!changes.is_empty()).then(|| {
+        format!(
+            "it loses its current settings: {}",
+            describe_changes(&changes)
+        )
+    })
 }
 
 /// Returns the messages of the backup that a consumer had not finished.

@@ -11,6 +11,7 @@ use super::consumers::{MergedConsumers, Side, complete_consumers};
 use super::content::Content;
 use super::copies::{CopiedMessages, Dropped};
 use super::counters;
+use super::filters::count_largest_subject;
 use super::placement::Placement;
 use super::progress::{History, Layout};
 use super::report::MergeReport;
@@ -167,7 +168,7 @@ impl Merge {
         Ok(Addition {
             history: if reuses_sequences {
                 History::Parted
-            } else if is_unrelated {
+            } else if is_unrelated && self.rules.model.meaning != Meaning::Jobs {
                 History::Renewed
             } else {
                 History::Continued
@@ -279,13 +280,20 @@ impl Merge {
             config: &self.request.config,
             consumers,
         };
+        let is_queue = StreamConfig::of(live.config).is_queue();
+        let jobs = if is_queue {
+            &addition.lacking
+        } else {
+            &Sequences::new()
+        };
         let layout = Layout {
             history: addition.history,
             placement: &addition.placement,
             live: &addition.live,
             lacking: &addition.lacking,
             saved_end: self.end.last_sequence,
-            is_queue: StreamConfig::of(live.config).is_queue(),
+            is_queue,
+            largest_subject: count_largest_subject(self.content(jobs))?,
         };
         let all = &addition.live | &addition.lacking;
         Ok(MergedConsumers::of(

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::content::{after, up_to};
+use super::filters::takes_one_subject;
 use super::placement::Placement;
 use lifeboat_archive::model::config::ConsumerConfig;
 use lifeboat_archive::{Consumer, ConsumerState, Pending, Sequences};
@@ -18,7 +19,8 @@ const MAX_PENDING: u64 = 100_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum History {
     Continued,
-    /// It was created again or restored, so the counts of its consumers can't be compared with the saved ones.
+    /// It was created again or restored, so the counts of its consumers can't be compared with the saved ones. A queue counts as
+    /// continued instead, because it looks the same after its workers have finished the jobs of an earlier restore.
     Renewed,
     /// It was wiped or rolled back, and has used sequences of the backup again, or will.
     Parted,
@@ -35,6 +37,8 @@ pub(super) struct Layout<'a> {
     pub(super) lacking: &'a Sequences,
     pub(super) saved_end: u64,
     pub(super) is_queue: bool,
+    /// The most `lacking` jobs that a purge of one subject can have removed. It is 0 if all have the same subject.
+    pub(super) largest_subject: u64,
 }
 
 /// What a live consumer has done, and what waits for it.
@@ -48,6 +52,10 @@ pub(super) struct Progress {
     undelivered: Sequences,
     /// Messages of the backup that it has received since.
     pub(super) delivered_since: Sequences,
+    /// Jobs of the backup that it has received or not, depending on what was purged.
+    pub(super) undecided: Sequences,
+    /// Whether it receives messages of the backup, and no count shows if it has received them before.
+    pub(super) lacks_count: bool,
     /// Messages of the backup that it could receive only by repeating finished ones.
     pub(super) skipped: Sequences,
     /// How many of the messages that it receives it can have finished before.
@@ -72,20 +80,25 @@ impl Progress {
         let lacking = layout.lacking & matching;
         let wanted = find_wanted(&consumer, saved, &lacking, layout);
         let deliveries = Deliveries::count(&consumer, saved, matching, layout);
-        let delivered_since = deliveries.select(&consumer, saved, &wanted, layout);
-        let awaited = wanted - &delivered_since;
+        let passed_since = PassedSince::of(&consumer, saved, &wanted);
+        let delivered_since = passed_since.delivered(deliveries, layout);
+        let undecided = passed_since.undecided(&consumer, &delivered_since, layout);
+        let awaited = wanted - &delivered_since - &undecided;
         let mut progress = Self {
             possible_repeats: (deliveries.at_most.saturating_sub(delivered_since.len()))
                 .min(awaited.len()),
             undelivered: ((layout.live & matching) - &passed) | &awaited,
             passed: passed | (lacking - &awaited),
             delivered_since,
+            undecided,
+            lacks_count: layout.history != History::Continued && !awaited.is_empty(),
             skipped: Sequences::new(),
             consumer,
         };
         // A copy ignores what it has already.
         if live.is_sourcing() {
             progress.possible_repeats = 0;
+            progress.lacks_count = false;
         }
         progress.skip_unreachable(&awaited);
         progress
@@ -246,36 +259,63 @@ impl Deliveries {
             at_most,
         }
     }
+}
 
-    /// Returns the `wanted` messages that have taken these deliveries. Other streams keep such a message, so that the user can move
-    /// the consumer back. A queue does not, so there a doubt causes another delivery.
-    fn select(
-        self,
+/// The wanted messages of the backup that lie before the position of a consumer. It has received them, or a purge has moved it.
+struct PassedSince {
+    all: Sequences,
+    /// Those that it had not received at the time of the backup.
+    waiting: Sequences,
+}
+
+impl PassedSince {
+    fn of(consumer: &Consumer, saved: Option<&Consumer>, wanted: &Sequences) -> Self {
+        let all = up_to(wanted, consumer.state.delivered.stream);
+        let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
+        Self {
+            waiting: after(&all, saved_position),
+            all,
+        }
+    }
+
+    /// Returns the messages that have taken these deliveries. Other streams keep such a message, so that the user can move the
+    /// consumer back. A queue does not, so only the deliveries count there that no newer job can have taken.
+    fn delivered(&self, deliveries: Deliveries, layout: Layout<'_>) -> Sequences {
+        let (deliveries, candidates) = if layout.is_queue {
+            (deliveries.at_least, &self.waiting)
+        } else {
+            (deliveries.at_most, &self.all)
+        };
+        let Some(last_index) = deliveries.checked_sub(1) else {
+            return Sequences::new();
+        };
+        up_to(
+            candidates,
+            self.waiting.select(last_index).unwrap_or(u64::MAX),
+        )
+    }
+
+    /// The first jobs are the `delivered` ones if the whole queue was purged. If a purge of one subject leaves the same count, any
+    /// others can be the finished ones. Returns them in that case.
+    fn undecided(
+        &self,
         consumer: &Consumer,
-        saved: Option<&Consumer>,
-        wanted: &Sequences,
+        delivered: &Sequences,
         layout: Layout<'_>,
     ) -> Sequences {
-        let passed = up_to(wanted, consumer.state.delivered.stream);
-        let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
-        let waiting = after(&passed, saved_position);
-        let has_repeated = self.at_least > waiting.len();
-        let deliveries = match (layout.is_queue, has_repeated) {
-            (true, true) => 0,
-            (true, false) => self.at_least,
-            (false, _) => self.at_most,
-        };
-        if deliveries == 0 {
+        let others = &self.waiting - delivered;
+        if delivered.is_empty()
+            || takes_one_subject(consumer)
+            || others.len() > layout.largest_subject
+        {
             return Sequences::new();
         }
-
-        let last = waiting.select(deliveries - 1).unwrap_or(u64::MAX);
-        up_to(if layout.is_queue { &waiting } else { &passed }, last)
+        others
     }
 }
 
 /// Makes messages overdue. A server moves the ack floor to a message whose delivery follows that of the floor, so all pending
-/// messages are numbered again in their order.
+/// messages are numbered again in their order. Each counts as delivered, so that a repeated restore finds the same count.
 fn add_pending(state: &mut ConsumerState, messages: &Sequences) {
     if messages.is_empty() {
         return;
@@ -288,7 +328,8 @@ fn add_pending(state: &mut ConsumerState, messages: &Sequences) {
         state.pending.insert(sequence, overdue);
     }
     let pending = state.pending.len() as u64;
-    state.delivered.consumer = state.delivered.consumer.max(pending);
+    state.delivered.consumer =
+        (state.delivered.consumer.saturating_add(messages.len())).max(pending);
     state.ack_floor.consumer = state.delivered.consumer - pending;
     for (delivery, pending) in (state.ack_floor.consumer + 1..).zip(state.pending.values_mut()) {
         pending.sequence = delivery;

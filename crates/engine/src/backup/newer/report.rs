@@ -40,8 +40,11 @@ pub(super) struct ConsumerReport {
     delivered_since: BTreeMap<String, Sequences>,
     skipped: BTreeMap<String, Sequences>,
     possible_repeats: BTreeMap<String, u64>,
+    without_count: Vec<String>,
     /// Jobs that a queue does not get back, because they were delivered since the backup.
     delivered_jobs: Sequences,
+    /// Jobs that a queue does not get back, because they can have been delivered in place of those.
+    undecided_jobs: Sequences,
     /// Jobs that a queue does not get back, because no consumer would receive them.
     unclaimed_jobs: u64,
 }
@@ -74,11 +77,14 @@ impl MergeReport {
             if !delivered.is_empty() {
                 report.delivered_since.insert(name(), delivered);
             }
-            if !progress.skipped.is_empty() {
-                report.skipped.insert(name(), progress.skipped.clone());
+            report.undecided_jobs |= &progress.undecided & &dropped;
+            let skipped = (&progress.skipped | &progress.undecided) - &dropped;
+            if !skipped.is_empty() {
+                report.skipped.insert(name(), skipped);
             }
+            report.without_count.extend(progress.lacks_count.then(name));
         }
-        report.unclaimed_jobs = (dropped - &report.delivered_jobs).len();
+        report.unclaimed_jobs = (dropped - &report.delivered_jobs - &report.undecided_jobs).len();
     }
 
     pub(super) fn add_repeats(&mut self, consumer: &str, messages: u64) {
@@ -102,8 +108,13 @@ impl MergeReport {
     }
 
     pub(crate) fn notes(&self) -> Vec<String> {
+        let numbers = if self.meaning == Some(Meaning::Keys) {
+            "revisions"
+        } else {
+            "sequences"
+        };
         let renumbering =
-            (self.renumbered_from).map(|first| format!(", with new sequences from {first} on"));
+            (self.renumbered_from).map(|first| format!(", with new {numbers} from {first} on"));
         let summary = format!(
             "it gets {} of the backup back, and keeps {}{}",
             count(self.returned, "message"),
@@ -132,7 +143,10 @@ impl MergeReport {
             self.describe_deleted(),
             self.counters.describe_carries(),
         ];
-        let others = others.into_iter().chain(self.consumers.notes()).flatten();
+        let others = others
+            .into_iter()
+            .chain(self.consumers.notes(self.way_back()))
+            .flatten();
         [summary].into_iter().chain(others).collect()
     }
 
@@ -141,7 +155,7 @@ impl MergeReport {
         let own = [
             about(self.left_out.missing, |messages| {
                 format!(
-                    "its current limits leave no room for {messages} of the backup; repeat the restore with higher ones, such as --set max_msgs=-1, or read them with `lifeboat cat`"
+                    "its current limits leave no room for {messages} of the backup; repeat the restore with --set for the limit that is too low, or read them with `lifeboat cat`"
                 )
             }),
             about(self.lost_copies, |messages| {
@@ -152,9 +166,18 @@ impl MergeReport {
             self.counters.describe_unknown(),
         ];
         own.into_iter()
-            .chain(self.consumers.missing())
+            .chain(self.consumers.missing(self.way_back()))
             .flatten()
             .collect()
+    }
+
+    /// Says how a consumer gets the restored messages that it has passed.
+    fn way_back(&self) -> &'static str {
+        if self.meaning == Some(Meaning::Jobs) {
+            "to receive them, let a consumer finish its jobs, delete it, and run `lifeboat restore consumer`"
+        } else {
+            "`lifeboat restore consumer` with --if-exists replace moves a consumer back"
+        }
     }
 
     fn describe_deleted(&self) -> Option<String> {
@@ -173,9 +196,10 @@ impl MergeReport {
 }
 
 impl ConsumerReport {
-    fn notes(&self) -> [Option<String>; 4] {
+    fn notes(&self, way_back: &str) -> [Option<String>; 5] {
         let repeats = self.possible_repeats.iter();
-        let repeats = repeats.map(|(name, repeats)| format!("{name} up to {repeats}"));
+        let repeats =
+            repeats.map(|(name, repeats)| format!("{name} up to {}", count(*repeats, "message")));
         [
             listing(
                 "these consumers return at their positions in the backup",
@@ -186,31 +210,49 @@ impl ConsumerReport {
                 self.left_out_for(|misfit| misfit == Misfit::Succeeded),
             ),
             listing(
-                "by their counts of deliveries, consumers have received messages of the backup since, and do not receive them again unless you move them with `lifeboat restore consumer`",
+                &format!(
+                    "by their counts of deliveries, which include those of newer and repeated messages, consumers can have received messages of the backup since, and skip them ({way_back})"
+                ),
                 describe_ranges(&self.delivered_since),
             ),
             listing(
                 "consumers can receive messages again that they have finished, because the server does not show which",
                 repeats.collect(),
             ),
+            listing(
+                "the stream was created again or restored, so these consumers also receive what was finished between the backup and then",
+                self.without_count.clone(),
+            ),
         ]
     }
 
-    fn missing(&self) -> [Option<String>; 4] {
-        let last_job = self.delivered_jobs.max().unwrap_or(0);
+    fn missing(&self, way_back: &str) -> [Option<String>; 5] {
+        let range = |jobs: &Sequences| {
+            let (first, last) = (jobs.min().unwrap_or(0), jobs.max().unwrap_or(0));
+            format!("`lifeboat republish` with --from {first} --to {last}")
+        };
         [
             about(self.delivered_jobs.len(), |messages| {
                 format!(
-                    "consumers have made deliveries since the backup, so its first waiting jobs ({messages}) count as finished, and are left out; if some were not, `lifeboat republish --to {last_job}` adds them"
+                    "consumers have made deliveries since the backup, so its first waiting jobs ({messages}) count as finished, and are left out; if some were not, {} adds them",
+                    range(&self.delivered_jobs)
+                )
+            }),
+            about(self.undecided_jobs.len(), |messages| {
+                format!(
+                    "the next jobs ({messages}) are left out too, because it is unknown what was purged; if it was the whole queue, {} adds the lost jobs; if it was a subject, pass that as --subject instead",
+                    range(&self.undecided_jobs)
                 )
             }),
             about(self.unclaimed_jobs, |messages| {
                 format!(
-                    "the queue would drop {messages} of the backup, because no consumer can receive them; create one, and add them with `lifeboat republish`"
+                    "the queue would drop {messages} of the backup, because no consumer can receive them at their old sequences; `lifeboat republish` adds them, once they have a consumer"
                 )
             }),
             listing(
-                "consumers do not receive restored messages, because they would have to repeat finished ones; `lifeboat restore consumer --if-exists replace` moves them back",
+                &format!(
+                    "consumers do not receive restored messages, because they could repeat finished ones ({way_back})"
+                ),
                 describe_ranges(&self.skipped),
             ),
             listing(

@@ -14,7 +14,7 @@ use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
 use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories};
-use crate::backup::undo::{first_of, model_of, refusal};
+use crate::backup::undo::{describe_changes, first_of, model_of, refusal};
 use crate::continuity::{first_time_ns, own_time_ns};
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::model::config::StreamConfig;
@@ -326,14 +326,11 @@ fn stored_amount(existing: &StreamInfo) -> StoredAmount {
 }
 
 fn describe_kept_settings(saved: &Map<String, Value>, kept: &Map<String, Value>) -> Option<String> {
-    let changes = stream_differences(saved, kept).into_iter();
-    let changes: Vec<_> = changes
-        .map(|change| format!("{} {} (saved: {})", change.field, change.old, change.new))
-        .collect();
+    let changes = stream_differences(saved, kept);
     (!changes.is_empty()).then(|| {
         format!(
             "its settings differ from the saved ones, which --set or --config would bring back: {}",
-            first_of(changes)
+            describe_changes(&changes)
         )
     })
 }

@@ -9,4 +9,4 @@ mod wording;
 pub(super) use counters::{Carry, CounterLedger, CounterMessage, CounterRepairs, is_new_stream};
 pub(super) use identity::{MessageId, digest, marked, original_time_ns};
 pub(super) use replay::{Replaced, Replay};
-pub(super) use wording::{first_of, model_of, refusal};
+pub(super) use wording::{describe_changes, first_of, model_of, refusal};

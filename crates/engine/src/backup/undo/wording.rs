@@ -5,6 +5,7 @@ use std::fmt::Display;
 use serde_json::{Map, Value};
 
 use crate::backup::error::{BackupError, Result};
+use lifeboat_archive::model::Change;
 use lifeboat_archive::model::effects::StreamModel;
 
 /// The most items that a sentence names.
@@ -33,4 +34,21 @@ pub(crate) fn first_of(mut items: Vec<String>) -> String {
         items.push(format!("and {more} more"));
     }
     items.join(", ")
+}
+
+/// Lists settings with their live and their saved values.
+pub(crate) fn describe_changes(changes: &[Change]) -> String {
+    let value = |value: &Value| match value {
+        Value::Null => String::from("the default"),
+        value => value.to_string(),
+    };
+    let describe = |change: &Change| {
+        format!(
+            "{} {} (saved: {})",
+            change.field,
+            value(&change.old),
+            value(&change.new)
+        )
+    };
+    first_of(changes.iter().map(describe).collect())
 }
