@@ -58,21 +58,13 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         directory: &source.path,
     };
     let is_repair = options.restore.keep_newer && plan.existing.is_some();
+    let alternative = is_repair.then_some(&alternative);
     if let Err(error) = plan.check() {
         progress.clear();
-        let permissions = plan.missing_permissions(&connection);
-        report_permissions(permissions.as_ref());
-        if is_repair && permissions.is_none() {
-            alternative.report_if_refused(&error);
-        }
+        report_way_out(&connection, &plan, &error, alternative);
     }
     if options.restore.dry_run {
-        print_result(
-            options.output.json,
-            || source.add_to(STREAM_PLAN.add_to(plan_json(&plan))),
-            || plan_text(&plan),
-        )?;
-        return Ok(plan_exit(&plan));
+        return print_plan(&plan, &source, options.output.json);
     }
     plan.check()?;
     let restore = restore_as_planned(
@@ -87,7 +79,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     progress.clear();
     let mut summary = summary.inspect_err(|error| {
         report_denial(&connection, error);
-        if is_repair {
+        if let Some(alternative) = alternative {
             alternative.report_if_refused(error);
         }
     })?;
@@ -98,6 +90,28 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         || restore_text(&summary),
     )?;
     Ok(report_summary(&summary))
+}
+
+fn report_way_out(
+    connection: &Connection,
+    plan: &RestorePlan,
+    refusal: &BackupError,
+    alternative: Option<&Alternative<'_>>,
+) {
+    let permissions = plan.missing_permissions(connection);
+    report_permissions(permissions.as_ref());
+    if let Some(alternative) = alternative.filter(|_| permissions.is_none()) {
+        alternative.report_if_refused(refusal);
+    }
+}
+
+fn print_plan(plan: &RestorePlan, source: &Source, is_json: bool) -> Outcome {
+    print_result(
+        is_json,
+        || source.add_to(STREAM_PLAN.add_to(plan_json(plan))),
+        || plan_text(plan),
+    )?;
+    Ok(plan_exit(plan))
 }
 
 /// Prints the notes of a restore and what it lacks. Returns the exit code.

@@ -38,8 +38,9 @@ struct Tally {
     failures: Vec<String>,
 }
 
+#[expect(clippy::print_stdout, reason = "the test runner collects it")]
 impl Tally {
-    fn add(&mut self, seed: u64, story: &Story, outcome: Outcome) {
+    fn add(&mut self, seed: u64, story: &Story, outcome: &Outcome) {
         let exits = self.exits.entry(story.title()).or_default();
         *exits.entry(outcome.exit).or_default() += 1;
         self.complete += u64::from(outcome.exit == 0);
@@ -94,7 +95,7 @@ async fn undoing_a_loss_only_adds(#[values("2.12.8", "2.15.1")] version: &str) {
             for attempt in 0.. {
                 let story = Story::draw(&version, seed, attempt);
                 if let Some(outcome) = Box::pin(own.play(&story)).await {
-                    tally.lock().unwrap().add(seed, &story, outcome);
+                    tally.lock().unwrap().add(seed, &story, &outcome);
                     break;
                 }
             }

@@ -37,7 +37,7 @@ impl Connection {
         let subject = self.api_subject(&format!("DIRECT.GET.{stream}"));
         let body = json!({ "seq": first, "batch": count, "max_bytes": MAX_BATCH_BYTES });
         let client = self.raw_client().await?;
-        let mut responses = client.request(&subject, body.to_string(), count + 1);
+        let mut responses = client.request(&subject, &body.to_string(), count + 1);
         // The request can have gone to a dead replica, while the leader would respond.
         let within = self.short_timeout();
         let (mut messages, mut bytes) = (Vec::new(), 0);

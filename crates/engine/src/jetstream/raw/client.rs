@@ -72,7 +72,7 @@ impl RawClient {
     pub(crate) fn request(
         &self,
         subject: &str,
-        body: String,
+        body: &str,
         most: usize,
     ) -> mpsc::Receiver<Result<RawMessage>> {
         self.publish(subject, &[], body.as_bytes(), most)
