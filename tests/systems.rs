@@ -525,7 +525,7 @@ cases! {
 }
 
 cases! {
-    buckets:
+    undone:
     deleted_keys_return_and_written_ones_stay,
     keys_go_back_to_a_time_in_a_repository,
     #[ignore = "slow"]
