@@ -119,7 +119,11 @@ async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> N
         result = (await servers.run(f"{TRIAGE} --backups b")).expect(10).json
         assert set(cases_of(result).values()) == {"needs-restore"}, result
         for step in result["steps"]:
-            (await servers.run(step["command"] or "true")).expect(0)
+            ran = await servers.run(step["command"] or "true")
+            if "--keep-newer" in (step["command"] or ""):
+                ran.expect(12, "has 5 messages that its upstream lacks")
+            else:
+                ran.expect(0)
         assert await read_all(servers) == before
         await billing.wait_for("SALES", await shop.publish(name, 2))
         again = await servers.run(f"{TRIAGE} --backups b")
