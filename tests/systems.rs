@@ -505,6 +505,7 @@ cases! {
     queue_gets_back_the_jobs_that_were_not_delivered,
     queue_guesses_no_jobs_after_a_purge_of_one_subject,
     consumer_that_skips_restored_jobs_has_a_way_to_them,
+    jobs_before_the_start_of_their_consumer_are_not_risked,
     waiting_job_keeps_its_place_before_a_saved_one,
     #[ignore = "slow"]
     counter_gets_its_saved_total_once,

@@ -132,6 +132,21 @@ async def consumer_that_skips_restored_jobs_has_a_way_to_them(path: Path) -> Non
         assert await consume(shop, "JOBS", 3) == saved
 
 
+async def jobs_before_the_start_of_their_consumer_are_not_risked(path: Path) -> None:
+    start_later = {"deliver_policy": "by_start_sequence", "opt_start_seq": 14}
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("JOBS", retention="interest")
+        await add_worker(shop, "JOBS", max_deliver=3, **start_later)
+        await shop.publish("JOBS", 2)
+        await servers.expect(0, f"backup stream JOBS b {SHOP}")
+        await shop.api("STREAM.PURGE.JOBS")
+        live = await shop.publish("JOBS", 3)
+
+        await servers.expect(15, KEEP, "3 messages that no consumer waits for")
+        assert await shop.read("JOBS") == live
+
+
 async def waiting_job_keeps_its_place_before_a_saved_one(path: Path) -> None:
     limits = {"retention": "workqueue", "max_msgs_per_subject": 1}
     rejecting = {"discard": "new", "discard_new_per_subject": True}

@@ -241,6 +241,12 @@ impl Merge {
         report: &mut MergeReport,
     ) -> Result<Vec<Consumer>> {
         let mut consumers = complete_consumers(replaced, replaced.config()?)?;
+        // Without a delivery, the jobs before its position are no dead letters, and a server would not keep them.
+        for consumer in &mut consumers {
+            if consumer.state.delivered.consumer == 0 {
+                consumer.state.redelivered.clear();
+            }
+        }
         // A queue has removed what was acknowledged.
         for info in infos
             .iter()

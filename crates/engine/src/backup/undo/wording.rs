@@ -38,9 +38,12 @@ pub(crate) fn first_of(mut items: Vec<String>) -> String {
 
 /// Lists settings with their live and their saved values.
 pub(crate) fn describe_changes(changes: &[Change]) -> String {
-    let value = |value: &Value| match value {
-        Value::Null => String::from("the default"),
-        value => value.to_string(),
+    let value = |value: &Value| {
+        if value.is_null() {
+            String::from("the default")
+        } else {
+            value.to_string()
+        }
     };
     let describe = |change: &Change| {
         format!(
