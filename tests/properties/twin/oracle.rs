@@ -214,11 +214,17 @@ impl Evidence<'_> {
         let Some(now) = self.after.consumers.get(name) else {
             return Some(format!("consumer {name} is gone"));
         };
-        if now["config"] != info["config"] {
+        if effective_config(now) != effective_config(info) {
             return Some(format!(
                 "consumer {name} had {}, and has {}",
                 info["config"], now["config"]
             ));
+        }
+        // Only a restore of the stream can move it. Left alone, it can still deliver from another position than it reports, such as
+        // after a change of its filter.
+        let restores = [Repair::KeepNewer, Repair::Consumer { may_reload: true }];
+        if self.exit == REFUSED || !restores.contains(&self.story.repair) {
+            return None;
         }
         let deliveries = self.deliveries.get(name)?;
         let position = info["delivered"]["stream_seq"].as_u64().unwrap();
@@ -297,7 +303,7 @@ impl Evidence<'_> {
                 .position(|own| own.content() == message.content())
             {
                 Some(index) => found.extend(self.check_job(message, present.remove(index))),
-                None if self.is_taken_by_copy(message) => {}
+                None if self.is_taken_by_copy(message) || self.has_room_only_in_twin(message) => {}
                 None => found.push(format!("message {} is not back", message.describe())),
             }
         }
@@ -312,6 +318,26 @@ impl Evidence<'_> {
             found.extend(lacking.map(|(name, _)| format!("consumer {name} is not back")));
         }
         found
+    }
+
+    /// Whether a client has removed a saved message from the twin, which has returned here, and takes the place of this earlier
+    /// one under a limit that is reached.
+    fn has_room_only_in_twin(&self, message: &Stored) -> bool {
+        let (config, all) = (&self.after.config, &self.after.messages);
+        let is_sibling = |own: &&Stored| own.subject == message.subject;
+        let rivals: Vec<_> = if config["max_msgs"] == all.len() {
+            all.iter().collect()
+        } else if config["max_msgs_per_subject"] == all.iter().filter(is_sibling).count() {
+            all.iter().filter(is_sibling).collect()
+        } else {
+            return false;
+        };
+        rivals.into_iter().any(|own| {
+            let mut of_twin = self.twin.messages.iter();
+            self.saved.messages.contains(own)
+                && own.sequence > message.sequence
+                && of_twin.all(|other| other.content() != own.content())
+        })
     }
 
     /// Whether the twin shows this value only because a later request has removed the message after it. Sequences differ between
@@ -436,6 +462,15 @@ impl Evidence<'_> {
             skipped.describe()
         ))
     }
+}
+
+/// A server gives each consumer that it loads the `max_ack_pending` of its stream, which has no effect without acknowledgements.
+fn effective_config(consumer: &Value) -> Value {
+    let mut config = consumer["config"].clone();
+    if config["ack_policy"] == "none" {
+        config["max_ack_pending"] = Value::Null;
+    }
+    config
 }
 
 fn total_of(message: Option<&Stored>) -> i128 {
