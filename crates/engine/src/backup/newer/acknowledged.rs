@@ -28,3 +28,10 @@ pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo
     }
     0
 }
+
+/// Without a delivery, the jobs before the position of a consumer are no dead letters, and a server would not keep them.
+pub(super) fn remove_false_dead_letters(consumer: &mut Consumer) {
+    if consumer.state.delivered.consumer == 0 {
+        consumer.state.redelivered.clear();
+    }
+}

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::acknowledged::remove_acknowledged;
+use super::acknowledged::{remove_acknowledged, remove_false_dead_letters};
 use super::addition::Addition;
 use super::alignment::{Alignment, HistoryEnd};
 use super::consumers::{MergedConsumers, Side, complete_consumers};
@@ -241,12 +241,7 @@ impl Merge {
         report: &mut MergeReport,
     ) -> Result<Vec<Consumer>> {
         let mut consumers = complete_consumers(replaced, replaced.config()?)?;
-        // Without a delivery, the jobs before its position are no dead letters, and a server would not keep them.
-        for consumer in &mut consumers {
-            if consumer.state.delivered.consumer == 0 {
-                consumer.state.redelivered.clear();
-            }
-        }
+        consumers.iter_mut().for_each(remove_false_dead_letters);
         // A queue has removed what was acknowledged.
         for info in infos
             .iter()
