@@ -133,11 +133,16 @@ async def consumer_that_skips_restored_jobs_has_a_way_to_them(path: Path) -> Non
 
 
 async def jobs_before_the_start_of_their_consumer_are_not_risked(path: Path) -> None:
-    start_later = {"deliver_policy": "by_start_sequence", "opt_start_seq": 14}
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
         await shop.create("JOBS", retention="interest")
-        await add_worker(shop, "JOBS", max_deliver=3, **start_later)
+        await add_worker(
+            shop,
+            "JOBS",
+            max_deliver=3,
+            deliver_policy="by_start_sequence",
+            opt_start_seq=14,
+        )
         await shop.publish("JOBS", 2)
         await servers.expect(0, f"backup stream JOBS b {SHOP}")
         await shop.api("STREAM.PURGE.JOBS")
