@@ -1,7 +1,6 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -58,7 +57,7 @@ pub struct Connection {
     /// Locked by the restore that may add and delete streams.
     turns: Arc<Mutex<()>>,
     cache: Arc<Cache>,
-    options: Arc<ConnectOptions>,
+    pub(super) options: Arc<ConnectOptions>,
     pub(super) settings: Arc<ConnectSettings>,
     membership: Option<Arc<Membership>>,
 }
@@ -148,18 +147,6 @@ impl Connection {
             options: Arc::new(ConnectOptions::of(&self.settings, context)),
             ..self
         }
-    }
-
-    /// Returns the `lifeboat` command that restores a backup through a connection like this one, between backticks. It is
-    /// quoted for a shell, and has no secrets.
-    pub fn restore_command(&self, backup: &Path) -> String {
-        (self.options).command("restore stream --if-exists replace", backup)
-    }
-
-    /// Like [`Self::restore_command`], for any command and arguments.
-    #[doc(hidden)]
-    pub fn command_line(&self, command: &str, arguments: &[String]) -> String {
-        self.options.command_with(command, arguments)
     }
 
     /// Waits until there has been no connection for 30 seconds, which is longer than an election or a restart

@@ -31,6 +31,7 @@ mod names;
 mod origin;
 mod pages;
 mod permissions;
+mod printed_commands;
 mod publish;
 mod pull_consumer;
 mod push_consumer;
