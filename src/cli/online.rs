@@ -272,7 +272,7 @@ pub(crate) struct RestoreArgs {
     /// With --if-exists replace, keep the settings, messages and consumers of the existing stream, and add what it lacks
     ///
     /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Its
-    /// consumers do not repeat finished work. What does not fit beside them is left out, with exit code 12.
+    /// consumers do not repeat finished work, unless they were created again too. What does not fit is left out, with exit code 12.
     #[arg(long)]
     pub keep_newer: bool,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]

@@ -74,7 +74,15 @@ impl Evidence<'_> {
         if self.after.messages != self.before.messages
             || !self.after.consumers.keys().eq(self.before.consumers.keys())
         {
-            Some(String::from("the stream has changed despite a refusal"))
+            let describe = |sight: &Sight| {
+                let messages: Vec<_> = sight.messages.iter().map(Stored::describe).collect();
+                format!("{messages:?} and {:?}", sight.consumers.keys())
+            };
+            Some(format!(
+                "despite a refusal, {} have become {}",
+                describe(&self.before),
+                describe(&self.after)
+            ))
         } else if !is_about_consumer
             && !names_way_out
                 .iter()
@@ -300,7 +308,7 @@ impl Evidence<'_> {
         for message in self.twin.messages.iter().filter(is_saved) {
             match present
                 .iter()
-                .position(|own| own.content() == message.content())
+                .position(|other| other.content() == message.content())
             {
                 Some(index) => found.extend(self.check_job(message, present.remove(index))),
                 None if self.is_taken_by_copy(message) || self.has_room_only_in_twin(message) => {}
@@ -324,7 +332,7 @@ impl Evidence<'_> {
     /// one under a limit that is reached.
     fn has_room_only_in_twin(&self, message: &Stored) -> bool {
         let (config, all) = (&self.after.config, &self.after.messages);
-        let is_sibling = |own: &&Stored| own.subject == message.subject;
+        let is_sibling = |other: &&Stored| other.subject == message.subject;
         let rivals: Vec<_> = if config["max_msgs"] == all.len() {
             all.iter().collect()
         } else if config["max_msgs_per_subject"] == all.iter().filter(is_sibling).count() {
@@ -332,11 +340,11 @@ impl Evidence<'_> {
         } else {
             return false;
         };
-        rivals.into_iter().any(|own| {
+        rivals.into_iter().any(|rival| {
             let mut of_twin = self.twin.messages.iter();
-            self.saved.messages.contains(own)
-                && own.sequence > message.sequence
-                && of_twin.all(|other| other.content() != own.content())
+            self.saved.messages.contains(rival)
+                && rival.sequence > message.sequence
+                && of_twin.all(|other| other.content() != rival.content())
         })
     }
 

@@ -110,8 +110,8 @@ impl StreamModel {
             return removal;
         }
         removal.rolls_up_stream = message.rollup == Some(Rollup::Stream);
-        let own = (message.rollup == Some(Rollup::Subject)).then_some(&message.subject);
-        for subject in own.into_iter().chain(&message.ended_schedule) {
+        let rolled_up = (message.rollup == Some(Rollup::Subject)).then_some(&message.subject);
+        for subject in rolled_up.into_iter().chain(&message.ended_schedule) {
             let displaced = if *subject == message.subject {
                 removal.displaced.len()
             } else {
@@ -130,7 +130,8 @@ impl StreamModel {
         let matches = |pattern: &SubjectPattern| pattern.matches(&message.subject);
         let is_counter = self.meaning == Meaning::Counters;
         let is_schedulable = |subject: &Vec<u8>| {
-            *subject != message.subject && self.subjects.iter().any(|own| own.matches(subject))
+            *subject != message.subject
+                && self.subjects.iter().any(|pattern| pattern.matches(subject))
         };
         let has_forbidden_header = message.rollup == Some(Rollup::Invalid)
             || (message.rollup.is_some() && (!self.allows_rollups || is_counter))

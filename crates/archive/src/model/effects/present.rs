@@ -96,10 +96,4 @@ impl Present {
         const NONE: &VecDeque<Held> = &VecDeque::new();
         self.subjects.get(subject).unwrap_or(NONE)
     }
-
-    /// Returns the sequence of the last message of a subject, or 0.
-    pub fn last_sequence(&self, subject: &[u8]) -> u64 {
-        let last = self.of_subject(subject).back();
-        last.map_or(0, |held| held.sequence)
-    }
 }

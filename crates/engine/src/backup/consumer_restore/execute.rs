@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::placement::{Placement, Start};
 use super::plan::{ConsumerAction, ConsumerPlan};
 use crate::backup::error::{BackupError, Result};
+use crate::backup::undo::refusal;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError};
 use lifeboat_archive::model::parse_time_ns;
@@ -95,12 +96,9 @@ impl ConsumerPlan {
                     .await
                     .map_err(self.failed("checking"))? =>
             {
-                Err(BackupError::NotRestorable {
-                    stream: stream.clone(),
-                    reasons: format!(
-                        "message {next} has just arrived, and consumer {name} would skip it"
-                    ),
-                })
+                let reason =
+                    format!("message {next} has just arrived, and consumer {name} would skip it");
+                Err(refusal(stream, reason))
             }
             Start::AtEnd(_) | Start::Declared | Start::Rewritten(_) => Ok(()),
         }

@@ -12,7 +12,7 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
-use crate::backup::undo::describe_changes;
+use crate::backup::undo::{describe_changes, refusal};
 use crate::continuity::ask_about_history;
 use crate::jetstream::{Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, StreamInfo};
 use lifeboat_archive::model::config::{ConsumerConfig, config_to_create};
@@ -105,12 +105,9 @@ impl Target {
         };
         let consumers = connection.list_consumers(stream).await.map_err(failed())?;
         if consumers.unresponsive.iter().any(|other| other == name) {
-            return Err(BackupError::NotRestorable {
-                stream: stream.to_owned(),
-                reasons: format!(
-                    "its consumer {name} exists, but does not respond; run `lifeboat triage`"
-                ),
-            });
+            let reason =
+                format!("its consumer {name} exists, but does not respond; run `lifeboat triage`");
+            return Err(refusal(stream, reason));
         }
 
         let mut dropped_jobs = 0;

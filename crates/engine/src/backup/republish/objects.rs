@@ -3,6 +3,8 @@
 //! An object is uploaded as a client would: its chunks under a new ID, and then the message that names them. So it appears whole or
 //! not at all, and shares no chunk with an object that was renamed.
 
+use std::collections::HashSet;
+
 use super::entry::{Entry, Place};
 use super::publication::{Choice, Publication, Role};
 use super::situation::{Situation, Versions};
@@ -16,10 +18,15 @@ const ID_LENGTH: usize = 22;
 pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     let mut choice = Choice::new(situation);
     let mut counts = ValueCounts::default();
+    let shared_chunks = find_shared_chunks(&situation.live);
     for versions in situation.versions().values() {
         let decision = decide(situation, versions);
         if let Decision::Restore(object) | Decision::Overwrite(object) = decision {
-            let Some(upload) = upload_of(situation, object, versions.live.last().copied()) else {
+            let current = versions.live.last().copied();
+            let replaced_chunks = current
+                .and_then(Entry::chunk_subject)
+                .filter(|chunks| !shared_chunks.contains(chunks));
+            let Some(upload) = upload_of(situation, object, replaced_chunks) else {
                 let name = object.object.as_ref().map_or("", |meta| &meta.name);
                 choice.summary.missing.push(format!(
                     "the backup lacks chunks of object {name:?}; choose another backup"
@@ -39,6 +46,15 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
             .extend(describe_unmatched(situation, undo));
     }
     choice
+}
+
+/// Returns the subjects of the chunks that several objects name, as after a rename.
+fn find_shared_chunks(live: &[Entry]) -> HashSet<String> {
+    let mut named = HashSet::new();
+    let subjects = live.iter().filter_map(Entry::chunk_subject);
+    subjects
+        .filter(|subject| !named.insert(subject.clone()))
+        .collect()
 }
 
 fn decide<'a>(situation: &Situation<'_>, versions: &Versions<'a>) -> Decision<'a> {
@@ -80,7 +96,7 @@ fn decide<'a>(situation: &Situation<'_>, versions: &Versions<'a>) -> Decision<'a
 fn upload_of(
     situation: &Situation<'_>,
     object: &Entry,
-    current: Option<&Entry>,
+    replaced_chunks: Option<String>,
 ) -> Option<Vec<Publication>> {
     let meta = object
         .object
@@ -110,17 +126,8 @@ fn upload_of(
         chunk.subject.clone_from(&subject);
     }
 
-    let is_shared = |chunks: &String| {
-        let owners = situation
-            .live
-            .iter()
-            .filter(|entry| entry.chunk_subject().as_ref() == Some(chunks));
-        owners.count() > 1
-    };
     let role = Role::Object {
-        replaced_chunks: current
-            .and_then(Entry::chunk_subject)
-            .filter(|chunks| !is_shared(chunks)),
+        replaced_chunks,
         chunks: subject,
         id,
     };
