@@ -11,7 +11,6 @@ mod story;
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
 use lifeboat_harness::parse_version;
@@ -21,6 +20,8 @@ use self::run::{Outcome, Servers};
 use self::story::Story;
 
 const SEQUENCES: u64 = 30;
+/// The seeds of rare faults, which a run without `LIFEBOAT_TWINS` adds.
+const RARE_SEEDS: [u64; 5] = [1386, 1840, 1846, 2656, 2933];
 /// Each mostly waits for the program.
 const WORKERS: usize = 6;
 /// Servers keep memory of deleted streams, so they are replaced after this many sequences.
@@ -74,19 +75,24 @@ impl Tally {
 #[tokio::test]
 async fn undoing_a_loss_only_adds(#[values("2.12.8", "2.15.1")] version: &str) {
     let version = parse_version(version).unwrap();
-    let sequences = std::env::var("LIFEBOAT_TWINS").map_or(SEQUENCES, |text| text.parse().unwrap());
     let RngSeed::Fixed(first_seed) = super::seed() else {
         unreachable!("the seed is always fixed");
     };
-    let (next_seed, tally) = (AtomicU64::new(first_seed), Mutex::new(Tally::default()));
+    let seeds: Vec<_> = match std::env::var("LIFEBOAT_TWINS") {
+        Ok(count) => (first_seed..).take(count.parse().unwrap()).collect(),
+        Err(_) => (first_seed..first_seed + SEQUENCES)
+            .chain(RARE_SEEDS)
+            .collect(),
+    };
+    let sequences = seeds.len() as u64;
+    let (seeds, tally) = (Mutex::new(seeds.into_iter()), Mutex::new(Tally::default()));
 
     let work = || async {
         let mut servers: Option<Servers> = None;
         loop {
-            let seed = next_seed.fetch_add(1, Ordering::Relaxed);
-            if seed >= first_seed + sequences {
+            let Some(seed) = seeds.lock().unwrap().next() else {
                 return;
-            }
+            };
             let mut own = match servers.take() {
                 Some(own) => own,
                 None => Servers::start(&version).await,

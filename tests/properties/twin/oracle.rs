@@ -56,6 +56,15 @@ impl Evidence<'_> {
         if self.is_comparable() {
             found.extend(self.check_return());
         }
+        if !found.is_empty() {
+            let sights = [
+                ("saved", &self.saved),
+                ("before", &self.before),
+                ("after", &self.after),
+                ("twin", &self.twin),
+            ];
+            found.extend(sights.map(|(name, sight)| format!("{name}: {}", sight.describe())));
+        }
         found
     }
 
@@ -74,15 +83,7 @@ impl Evidence<'_> {
         if self.after.messages != self.before.messages
             || !self.after.consumers.keys().eq(self.before.consumers.keys())
         {
-            let describe = |sight: &Sight| {
-                let messages: Vec<_> = sight.messages.iter().map(Stored::describe).collect();
-                format!("{messages:?} and {:?}", sight.consumers.keys())
-            };
-            Some(format!(
-                "despite a refusal, {} have become {}",
-                describe(&self.before),
-                describe(&self.after)
-            ))
+            Some(String::from("the stream has changed despite a refusal"))
         } else if !is_about_consumer
             && !names_way_out
                 .iter()

@@ -115,6 +115,15 @@ impl Sight {
         }
     }
 
+    pub(super) fn describe(&self) -> String {
+        let messages: Vec<_> = self.messages.iter().map(Stored::describe).collect();
+        let consumers = self.consumers.iter().map(|(name, info)| {
+            let (delivered, pending) = (&info["delivered"], &info["num_ack_pending"]);
+            format!("; {name} at {delivered}, with {pending} pending")
+        });
+        messages.join(", ") + &consumers.collect::<String>()
+    }
+
     pub(super) fn is_queue(&self) -> bool {
         self.config["retention"]
             .as_str()

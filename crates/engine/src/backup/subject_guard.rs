@@ -16,6 +16,7 @@ use tracing::debug;
 use super::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
+use super::undo::refusal;
 use crate::jetstream::{Connection, RequestError, absolute};
 use lifeboat_archive::model::PLACEHOLDER_PREFIX;
 use lifeboat_archive::model::config::StreamConfig;
@@ -89,6 +90,11 @@ impl<'a> SubjectGuard<'a> {
                 RequestError::TimedOut { .. } | RequestError::Disconnected { .. }
             ) {
                 guard.undo().await?;
+            }
+            if error.err_code().is_some() {
+                let reason =
+                    format_args!("the server rejects the withdrawal of its subjects: {error}");
+                return Err(refusal(stream, reason));
             }
             let doing = format!("withdrawing the subjects of {stream}");
             return Err(BackupError::request(doing)(error));

@@ -4,6 +4,7 @@ mod execute;
 mod placement;
 mod plan;
 mod reload;
+mod target;
 
 pub use plan::{ConsumerAction, ConsumerPlan, ConsumerRequest};
 pub use reload::Reload;

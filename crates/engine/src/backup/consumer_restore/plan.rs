@@ -7,18 +7,16 @@ use serde::Serialize;
 
 use super::placement::{Placement, Site, Start};
 use super::reload::Reload;
-use crate::backup::Baseline;
-use crate::backup::blocking::run_blocking;
+use super::target::Target;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
-use crate::backup::undo::{describe_changes, refusal};
-use crate::continuity::ask_about_history;
-use crate::jetstream::{Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, StreamInfo};
+use crate::backup::undo::describe_changes;
+use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::model::config::{ConsumerConfig, config_to_create};
 use lifeboat_archive::model::continuity::{Parting, Relation};
-use lifeboat_archive::model::{consumer_differences, count, did_you_mean, filter_patterns};
-use lifeboat_archive::{Consumer, ConsumerState, Sequences};
+use lifeboat_archive::model::{consumer_differences, count, did_you_mean};
+use lifeboat_archive::{Consumer, ConsumerState};
 
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
@@ -71,71 +69,6 @@ pub struct ConsumerPlan {
     /// The way back from a replacement.
     #[serde(skip)]
     pub(super) existing: Option<Placement>,
-}
-
-/// What the servers report.
-struct Target {
-    stream: StreamInfo,
-    consumer: Option<ConsumerInfo>,
-    /// Not set if the messages could not be read.
-    relation: Option<Relation>,
-    can_move: bool,
-    /// The jobs of the backup that waited for the consumer, and that an interest stream no longer has.
-    dropped_jobs: u64,
-}
-
-impl Target {
-    async fn read(
-        connection: &Connection,
-        backup: &StreamBackup,
-        saved: &Consumer,
-    ) -> Result<Self> {
-        let (stream, name) = (backup.stream(), saved.name.as_str());
-        let failed = || BackupError::request(format!("reading stream {stream} and its consumers"));
-        let info = match connection.leader_info(stream).await {
-            Err(error) if error.is_stream_not_found() => {
-                return Err(BackupError::StreamNotFound {
-                    stream: stream.to_owned(),
-                    hint: String::from(
-                        "; `lifeboat restore stream` restores it with its consumers",
-                    ),
-                });
-            }
-            info => info.map_err(failed())?,
-        };
-        let consumers = connection.list_consumers(stream).await.map_err(failed())?;
-        if consumers.unresponsive.iter().any(|other| other == name) {
-            let reason =
-                format!("its consumer {name} exists, but does not respond; run `lifeboat triage`");
-            return Err(refusal(stream, reason));
-        }
-
-        let mut dropped_jobs = 0;
-        if info.settings().is_interest() {
-            let mut jobs = find_waiting(backup, saved).await?;
-            let waiting = jobs.len();
-            jobs.remove_range(info.state.last_seq.saturating_add(1)..);
-            let stored = connection.stored_among(stream, jobs, u64::MAX).await;
-            dropped_jobs = waiting - stored.map_err(failed())?.len();
-        }
-
-        let saved = backup.clone();
-        let baseline =
-            run_blocking(move || Baseline::of_backup(&saved.files, saved.scan, &saved.consumers))
-                .await?;
-        let verdict =
-            ask_about_history(connection, &info, &consumers, &baseline.sighting(), None).await;
-        Ok(Self {
-            relation: verdict.map(|verdict| verdict.relation),
-            can_move: connection.leader_version(&info).await >= Some(RESETS_CONSUMERS_SINCE),
-            consumer: consumers
-                .infos
-                .into_iter()
-                .find(|consumer| consumer.name == name),
-            stream: info,
-            dropped_jobs,
-        })
-    }
 }
 
 impl ConsumerPlan {
@@ -199,7 +132,13 @@ impl ConsumerPlan {
             plan.obstacles.extend(plan.find_misplacement(target));
             plan.obstacles
                 .extend(plan.find_unasked_rewrite(target, request));
+            plan.obstacles.extend(plan.find_endangered(target));
             plan.add_notes(saved, target);
+            if is_at_start && delivered.stream > 0 {
+                plan.notes.push(String::from(
+                    "it had delivered nothing, so it starts where its definition says, which can be earlier",
+                ));
+            }
         }
         plan
     }
@@ -240,6 +179,15 @@ impl ConsumerPlan {
             )
         } else {
             return None;
+        })
+    }
+
+    fn find_endangered(&self, target: &Target) -> Option<String> {
+        let (first, next) = target.first_unclaimed.zip(self.next_sequence)?;
+        (first < next).then(|| {
+            format!(
+                "no consumer waits for message {first}, so the interest stream would drop it; pass --sequence {first}, or delete that message"
+            )
         })
     }
 
@@ -316,23 +264,6 @@ fn describe_replaced_settings(saved: &Consumer, live: &ConsumerInfo) -> Option<S
             describe_changes(&changes)
         )
     })
-}
-
-/// Returns the messages of the backup that a consumer had not finished.
-async fn find_waiting(backup: &StreamBackup, consumer: &Consumer) -> Result<Sequences> {
-    let (archive, filters) = (backup.archive.clone(), filter_patterns(&consumer.config));
-    let unfinished = consumer.unfinished(&backup.scan.live);
-    run_blocking(move || {
-        let mut waiting = Sequences::new();
-        archive.messages(Some(&unfinished), &mut |message| {
-            if filters.iter().any(|filter| filter.matches(message.subject)) {
-                waiting.insert(message.sequence);
-            }
-            Ok(())
-        })?;
-        Ok(waiting)
-    })
-    .await?
 }
 
 /// Returns the first sequence that the consumer had not acknowledged before its loss.

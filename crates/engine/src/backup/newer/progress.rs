@@ -143,10 +143,15 @@ impl Progress {
         let is_kept = |sequence: u64| sequence <= position && kept.contains(sequence);
         state.pending.retain(|sequence, _| is_kept(*sequence));
         state.redelivered.retain(|sequence, _| is_kept(*sequence));
+        let floor = state.ack_floor.stream;
         add_pending(state, &up_to(&behind, position));
         match state.pending.keys().next() {
             Some(first) => state.ack_floor.stream = first - 1,
             None => state.ack_floor = state.delivered,
+        }
+        // A server removes a dead letter at the ack floor when it loads an interest stream (measured on 2.15.1).
+        if let Some((dead_letter, _)) = state.redelivered.range(floor.saturating_add(1)..).next() {
+            state.ack_floor.stream = state.ack_floor.stream.min(dead_letter - 1);
         }
         self.consumer
     }

@@ -41,11 +41,17 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     let timeline = Timeline::of(lacking.iter().map(|(entry, _)| *entry), &situation.live);
     let fitting = timeline.survivors(&situation.model.evicting(), Arrival::LiveLast);
     let expected = timeline.survivors(&situation.saved_model, Arrival::InOrder);
+    // A stream in memory keeps more than its limit if that was lowered (measured on 2.12.8).
+    let saved = Timeline::of(lacking.iter().map(|(entry, _)| *entry), &[]);
+    let within_limits = saved.survivors(&situation.saved_model, Arrival::InOrder);
     let are_jobs = situation.saved_model.meaning == Meaning::Jobs;
     for (entry, publication) in lacking {
         if fitting.contains(entry.sequence) {
             choice.publications.push(publication);
-        } else if are_jobs || expected.contains(entry.sequence) {
+        } else if are_jobs
+            || expected.contains(entry.sequence)
+            || !within_limits.contains(entry.sequence)
+        {
             choice.summary.no_room += 1;
         } else {
             choice.summary.outdated += 1;
