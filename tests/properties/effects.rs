@@ -171,7 +171,7 @@ fn predict(before: &Sight, request: &Request) -> Option<Fate> {
 
     let bytes = held.iter().map(|held| held.bytes).sum();
     match model.effect(&present, &message, reception) {
-        _ if is_inexact(before, &headers, bytes) => None,
+        _ if is_inexact(before, &headers, bytes) || has_broken_counter(before) => None,
         Effect::Rejected(Rejection::Transformed) => None,
         Effect::Stored(removal) => Some(Fate::Acknowledged(removed(&removal))),
         Effect::Dropped(removal) => Some(Fate::Acknowledged(
@@ -180,6 +180,12 @@ fn predict(before: &Sight, request: &Request) -> Option<Fate> {
         Effect::Rejected(_) => Some(Fate::Rejected),
         Effect::Unknown(unknown) => panic!("{unknown}"),
     }
+}
+
+/// 2.12.8 stores the increments of an atomic batch without their totals, and then rejects further ones with error 10172.
+fn has_broken_counter(before: &Sight) -> bool {
+    let mut messages = before.messages.iter();
+    before.config["allow_msg_counter"] == true && messages.any(|message| message.payload.is_empty())
 }
 
 /// `bytes` is the size of the stream with the new message.

@@ -294,10 +294,9 @@ impl Evidence<'_> {
                 .filter(is_saved)
                 .filter(|value| !value.is_deletion())
             {
-                if values
-                    .get(&*value.subject)
-                    .is_none_or(|now| now.content() != value.content())
-                    && !self.was_hidden(value)
+                if values.get(&*value.subject).is_none_or(|now| {
+                    now.content() != value.content() && !self.was_deleted_from_twin(now, value)
+                }) && !self.was_hidden(value)
                 {
                     found.push(format!("the value {} is not back", value.describe()));
                 }
@@ -346,6 +345,16 @@ impl Evidence<'_> {
             self.saved.messages.contains(rival)
                 && rival.sequence > message.sequence
                 && of_twin.all(|other| other.content() != rival.content())
+        })
+    }
+
+    /// Whether a client has deleted the last saved value of a key before the accident, so that the twin shows an `earlier` one.
+    fn was_deleted_from_twin(&self, value: &Stored, earlier: &Stored) -> bool {
+        let saved = self.saved.values().get(&*value.subject).copied();
+        saved.is_some_and(|saved| {
+            saved.content() == value.content()
+                && saved.sequence > earlier.sequence
+                && !self.at_accident.messages.contains(saved)
         })
     }
 
@@ -434,7 +443,7 @@ impl Evidence<'_> {
         };
         let may_differ = self.story.repair == (Repair::Consumer { may_reload: false })
             && self.output.contains("bind");
-        if now["config"] != saved["config"] && !may_differ {
+        if effective_config(now) != effective_config(saved) && !may_differ {
             return Some(format!(
                 "consumer {name} had {}, and has {}",
                 saved["config"], now["config"]
@@ -449,7 +458,8 @@ impl Evidence<'_> {
             .unwrap()
             .min(saved_end);
         let is_plain = saved["num_ack_pending"] == 0 && !self.after.is_queue();
-        if is_plain && deliveries.first().is_some_and(|first| *first <= floor) {
+        let has_worked = saved["delivered"]["consumer_seq"] != 0;
+        if is_plain && has_worked && deliveries.first().is_some_and(|first| *first <= floor) {
             return Some(format!(
                 "consumer {name} repeats finished work: {deliveries:?} after {saved}"
             ));
