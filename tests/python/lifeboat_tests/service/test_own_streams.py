@@ -5,6 +5,7 @@ from __future__ import annotations
 import lifeboat_nats
 import nats
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
+from lifeboat_tests.systems.plain import until
 
 
 async def test_stream_is_changed_saved_and_restored() -> None:
@@ -68,7 +69,8 @@ async def test_every_replica_is_read_from_its_disk() -> None:
         async with await nats.connect(drill.url) as client:
             js = client.jetstream(timeout=PATIENCE)
             carts = await js.create_key_value(bucket="carts", replicas=3)
-            await carts.put("a", b"full")
+            # The server can respond before it knows the subjects of the leader.
+            await until(lambda: carts.put("a", b"full"))
         await drill.finish()
     history = (drill.artifacts / "history.jsonl").read_text()
     assert history.count('"replica-message"') == 3
