@@ -11,6 +11,7 @@ mod plan;
 mod republish;
 mod restore;
 mod save;
+mod tally;
 
 // What they share.
 mod account_progress;
@@ -100,3 +101,5 @@ pub use save::changes::recovery::Regained;
 pub use stream_backup::StreamBackup;
 pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
 pub use summary::{BackupSummary, RestoreSummary};
+#[doc(hidden)]
+pub use tally::{Beginning, Lack, SavedStreams, SourceKind, Tally, TallyRequest, tally};

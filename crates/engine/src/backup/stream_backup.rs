@@ -9,7 +9,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{BackupFiles, assess};
+use lifeboat_archive::offline::{BackupFiles, Resumption, assess};
 use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
 
 /// A verified backup.
@@ -88,6 +88,14 @@ impl StreamBackup {
                      same directory",
                 ),
             })
+    }
+
+    /// Returns its consumers with all that it shows of their states.
+    pub(crate) fn complete_consumers(&self) -> Result<Vec<Consumer>> {
+        let (consumers, reports) = (self.consumers.clone(), &self.files.saved_consumers);
+        let config = self.config()?;
+        let resumption = Resumption::read(&self.archive, &self.scan, config, consumers, reports)?;
+        Ok(resumption.into_consumers(true))
     }
 
     /// Returns the name of the stream.

@@ -16,7 +16,7 @@ use lifeboat_archive::model::count;
 use lifeboat_archive::{Expiry, Message, Sequences};
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
-const SCHEDULE_HEADER: &str = "nats-schedule";
+pub(crate) const SCHEDULE_HEADER: &str = "nats-schedule";
 
 /// Number of messages that the server removed after the restore, by reason.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

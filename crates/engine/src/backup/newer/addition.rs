@@ -1,9 +1,9 @@
 //! The state of a merge between its steps.
 
-use super::content::after;
 use super::placement::Placement;
 use super::progress::History;
 use super::report::MergeReport;
+use crate::backup::undo::content::after;
 use lifeboat_archive::Sequences;
 
 /// One replaced stream on its way into the merged one. All sequences are those of the merged stream.

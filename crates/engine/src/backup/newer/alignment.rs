@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::Peekable;
 use std::sync::mpsc;
 
-use super::content::Content;
+use crate::backup::undo::content::Content;
 use crate::backup::undo::{MessageId, digest, original_time_ns};
 use crate::copies::SourcePosition;
 use lifeboat_archive::model::effects::{Meaning, StreamModel, publisher_id_of};

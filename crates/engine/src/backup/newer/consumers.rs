@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use super::content::Content;
-use super::filters::Matches;
 use super::progress::{Layout, Progress};
-use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::content::Content;
+use crate::backup::undo::filters::Matches;
 use lifeboat_archive::model::config::{ConsumerConfig, RetentionPolicy, StreamConfig};
 use lifeboat_archive::model::filter_patterns;
-use lifeboat_archive::offline::Resumption;
 use lifeboat_archive::{Consumer, Result, Sequences};
 
 pub(super) struct MergedConsumers {
@@ -46,16 +44,6 @@ pub(super) struct Side<'a> {
 struct Demand {
     claimed: Sequences,
     unfinished: Sequences,
-}
-
-/// Returns the consumers of a backup with all that it shows of their states.
-pub(super) fn complete_consumers(
-    backup: &StreamBackup,
-    config: &Map<String, Value>,
-) -> Result<Vec<Consumer>> {
-    let (consumers, reports) = (backup.consumers.clone(), &backup.files.saved_consumers);
-    let resumption = Resumption::read(&backup.archive, &backup.scan, config, consumers, reports)?;
-    Ok(resumption.into_consumers(true))
 }
 
 impl MergedConsumers {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 use super::alignment::Alignment;
-use super::content::Content;
+use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
 use crate::jetstream::Connection;
 use lifeboat_archive::model::config::StreamConfig;

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::content::Content;
 use super::selection::Draft;
+use crate::backup::undo::content::Content;
 use crate::backup::undo::{Carry, CounterLedger, CounterMessage, CounterRepairs};
 use lifeboat_archive::model::effects::CounterLoss;
 use lifeboat_archive::{Message, Result, Supplement};

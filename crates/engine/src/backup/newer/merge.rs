@@ -7,20 +7,20 @@ use serde_json::{Map, Value};
 use super::acknowledged::{remove_acknowledged, remove_false_dead_letters};
 use super::addition::Addition;
 use super::alignment::{Alignment, HistoryEnd};
-use super::consumers::{MergedConsumers, Side, complete_consumers};
-use super::content::Content;
+use super::consumers::{MergedConsumers, Side};
 use super::copies::{CopiedMessages, Dropped};
 use super::counters;
-use super::filters::count_largest_subject;
 use super::placement::Placement;
 use super::progress::{History, Layout};
 use super::report::MergeReport;
 use super::selection::{Draft, Obstacle, Rules};
-use super::survivors::affected_subjects;
-use super::values::{count_deleted, find_fragments};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::content::Content;
+use crate::backup::undo::filters::count_largest_subject;
+use crate::backup::undo::survivors::affected_subjects;
+use crate::backup::undo::values::{count_deleted, find_fragments};
 use crate::backup::undo::{is_new_stream, model_of, refusal};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo};
@@ -67,7 +67,7 @@ impl Merge {
         let (rules, saved_rules) = (rules_of(&request.config)?, rules_of(&saved_config)?);
         let supplement = Supplement::create_in(scratch)?;
         run_blocking(move || {
-            backup.consumers = complete_consumers(&backup, &saved_config)?;
+            backup.consumers = backup.complete_consumers()?;
             backup.files.saved_consumers.clear();
             Ok(Self {
                 end: HistoryEnd {
@@ -240,7 +240,7 @@ impl Merge {
         infos: &[ConsumerInfo],
         report: &mut MergeReport,
     ) -> Result<Vec<Consumer>> {
-        let mut consumers = complete_consumers(replaced, replaced.config()?)?;
+        let mut consumers = replaced.complete_consumers()?;
         consumers.iter_mut().for_each(remove_false_dead_letters);
         // A queue has removed what was acknowledged.
         for info in infos

@@ -15,17 +15,13 @@ mod acknowledged;
 mod addition;
 mod alignment;
 mod consumers;
-mod content;
 mod copies;
 mod counters;
-mod filters;
 mod merge;
 mod placement;
 mod progress;
 mod report;
 mod selection;
-mod survivors;
-mod values;
 
 pub(super) use merge::{Merge, MergeRequest};
 pub(super) use report::MergeReport;

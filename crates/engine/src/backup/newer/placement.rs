@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::alignment::Alignment;
-use super::content::{Content, up_to};
+use crate::backup::undo::content::{Content, up_to};
 use lifeboat_archive::{Message, Result, Sequences, Supplement};
 
 #[derive(Debug, Default)]

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use super::content::{after, up_to};
-use super::filters::takes_one_subject;
 use super::placement::Placement;
+use crate::backup::undo::content::{after, up_to};
+use crate::backup::undo::filters::takes_one_subject;
 use lifeboat_archive::model::config::ConsumerConfig;
 use lifeboat_archive::{Consumer, ConsumerState, Pending, Sequences};
 

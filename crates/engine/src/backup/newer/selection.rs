@@ -6,9 +6,9 @@
 
 use std::collections::HashSet;
 
-use super::content::Content;
-use super::survivors::Arrivals;
-use super::values::find_fragments;
+use crate::backup::undo::content::Content;
+use crate::backup::undo::survivors::{Arrivals, Group};
+use crate::backup::undo::values::find_fragments;
 use lifeboat_archive::model::effects::{Meaning, StreamModel, Unknown};
 use lifeboat_archive::{Archive, Expiry, Result, Sequences};
 
@@ -164,9 +164,12 @@ impl Draft<'_> {
     }
 
     fn arrivals<'a>(&'a self, groups: Vec<&'a Sequences>) -> Arrivals<'a> {
+        let groups = groups.into_iter().map(|messages| Group {
+            content: self.content(messages),
+            offset: 0,
+        });
         Arrivals {
-            archive: self.archive,
-            groups,
+            groups: groups.collect(),
             subjects: self.subjects,
         }
     }

@@ -194,6 +194,10 @@ impl Counter {
 }
 
 impl CounterRepairs {
+    pub(crate) fn has_unknown(&self) -> bool {
+        !self.unknown.is_empty()
+    }
+
     pub(crate) fn describe_carries(&self) -> Option<String> {
         let totals = self.carries.iter().map(|carry| {
             let subject = String::from_utf8_lossy(&carry.subject);

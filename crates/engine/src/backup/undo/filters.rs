@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::content::Content;
-use crate::backup::undo::digest;
+use super::identity::digest;
 use lifeboat_archive::model::{SubjectPattern, filter_patterns};
 use lifeboat_archive::{Consumer, Result, Sequences};
 
 const EVERYTHING: &str = ">";
 
 /// The messages of each distinct filter.
-pub(super) struct Matches(BTreeMap<String, Sequences>);
+pub(crate) struct Matches(BTreeMap<String, Sequences>);
 
 impl Matches {
-    pub(super) fn read<'a>(
+    pub(crate) fn read<'a>(
         stream: Content<'_>,
         consumers: impl Iterator<Item = &'a Consumer>,
     ) -> Result<Self> {
@@ -50,7 +50,7 @@ impl Matches {
         Ok(Self(matches.chain([all]).collect()))
     }
 
-    pub(super) fn of(&self, consumer: &Consumer) -> Sequences {
+    pub(crate) fn of(&self, consumer: &Consumer) -> Sequences {
         let filters = filter_patterns(&consumer.config);
         let matches = filters
             .iter()
@@ -59,14 +59,14 @@ impl Matches {
     }
 }
 
-pub(super) fn takes_one_subject(consumer: &Consumer) -> bool {
+pub(crate) fn takes_one_subject(consumer: &Consumer) -> bool {
     let filters = filter_patterns(&consumer.config);
     let is_literal = |filter: &str| literal_prefix(filter) == filter.as_bytes();
     matches!(&filters[..], [filter] if is_literal(&filter.to_string()))
 }
 
 /// Returns the number of messages of the most frequent subject, or 0 if there is no other subject.
-pub(super) fn count_largest_subject(content: Content<'_>) -> Result<u64> {
+pub(crate) fn count_largest_subject(content: Content<'_>) -> Result<u64> {
     let mut counts = HashMap::<u64, u64>::new();
     content.for_each(|message| *counts.entry(digest(message.subject)).or_default() += 1)?;
     let largest = counts.values().max().filter(|_| counts.len() > 1);

@@ -4,24 +4,24 @@ use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::{Archive, Message, Result, Sequences};
 
 #[derive(Clone, Copy)]
-pub(super) struct Content<'a> {
-    pub(super) archive: &'a Archive,
-    pub(super) messages: &'a Sequences,
+pub(crate) struct Content<'a> {
+    pub(crate) archive: &'a Archive,
+    pub(crate) messages: &'a Sequences,
 }
 
 impl<'a> Content<'a> {
-    pub(super) fn of(backup: &'a StreamBackup) -> Self {
+    pub(crate) fn of(backup: &'a StreamBackup) -> Self {
         Self {
             archive: &backup.archive,
             messages: &backup.scan.live,
         }
     }
 
-    pub(super) fn only(self, messages: &'a Sequences) -> Self {
+    pub(crate) fn only(self, messages: &'a Sequences) -> Self {
         Self { messages, ..self }
     }
 
-    pub(super) fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
+    pub(crate) fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
         if self.messages.is_empty() {
             return Ok(());
         }
@@ -33,7 +33,7 @@ impl<'a> Content<'a> {
 }
 
 /// Returns the sequences up to `last`.
-pub(super) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
+pub(crate) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
     let mut part = sequences.clone();
     if let Some(next) = last.checked_add(1) {
         part.remove_range(next..);
@@ -42,7 +42,7 @@ pub(super) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
 }
 
 /// Returns the sequences above `last`.
-pub(super) fn after(sequences: &Sequences, last: u64) -> Sequences {
+pub(crate) fn after(sequences: &Sequences, last: u64) -> Sequences {
     let mut part = sequences.clone();
     part.remove_range(..=last);
     part

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::content::Content;
-use crate::backup::undo::digest;
+use super::identity::digest;
 use lifeboat_archive::model::effects::{ObjectMeta, ObjectPart, is_deletion};
 use lifeboat_archive::{Message, Result, Sequences};
 
@@ -11,7 +11,7 @@ use lifeboat_archive::{Message, Result, Sequences};
 ///
 /// An object that was renamed since the backup stays under its new name only. With both names, deleting one would purge the chunks
 /// of the other.
-pub(super) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result<Sequences> {
+pub(crate) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result<Sequences> {
     let mut chunks = HashMap::<Vec<u8>, Sequences>::new();
     let mut metas = Vec::new();
     store.for_each(|message| {
@@ -40,7 +40,7 @@ pub(super) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result
 }
 
 /// Counts the keys or objects that have a value up to `saved_end`, and end with a deletion after it.
-pub(super) fn count_deleted(bucket: Content<'_>, saved_end: u64) -> Result<u64> {
+pub(crate) fn count_deleted(bucket: Content<'_>, saved_end: u64) -> Result<u64> {
     let (mut saved, mut deleted) = (HashSet::new(), HashSet::new());
     bucket.for_each(|message| {
         let key = digest(message.subject);

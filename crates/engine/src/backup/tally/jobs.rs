@@ -1,0 +1,143 @@
+//! Decides which absent jobs of a source the consumers of a queue have finished.
+//!
+//! A purge moves a consumer past jobs that it has never received, so only its count of deliveries is evidence. Suppose that 200 jobs
+//! of a backup are absent, 10 later ones are gone too, and the consumer has finished 40 since. Then 30 are finished, 160 are missing,
+//! and 10 are undecided, because the later jobs can have been purged.
+
+use super::source::Source;
+use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::content::after;
+use crate::backup::undo::filters::Matches;
+use lifeboat_archive::{Consumer, Sequences};
+
+pub(super) struct Work<'a> {
+    source: &'a Source,
+    saved: Vec<Consumer>,
+    current: Vec<Consumer>,
+    /// The consumers of a queue that had begun again before the recovery. Their deliveries were those of other jobs.
+    of_other_history: Vec<Consumer>,
+    /// The number of jobs after the source that are gone. Each can have taken a delivery.
+    later_jobs: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Unfinished {
+    pub(super) certainly: Sequences,
+    pub(super) possibly: Sequences,
+}
+
+/// How many jobs of the source a consumer has finished since.
+struct Finished {
+    at_least: u64,
+    at_most: u64,
+}
+
+impl<'a> Work<'a> {
+    pub(super) fn of(
+        source: &'a Source,
+        snapshot: &StreamBackup,
+        before: Option<&StreamBackup>,
+    ) -> Result<Self> {
+        let end = source.backup.scan.last_sequence;
+        let later = snapshot.scan.last_sequence.saturating_sub(end);
+        let parted = before.filter(|before| has_begun_again(before, &source.backup));
+        Ok(Self {
+            source,
+            saved: source.backup.complete_consumers()?,
+            current: snapshot.complete_consumers()?,
+            of_other_history: parted.map_or(Ok(Vec::new()), StreamBackup::complete_consumers)?,
+            later_jobs: later.saturating_sub(after(&snapshot.scan.live, end).len()),
+        })
+    }
+
+    /// A job is finished once each of its consumers has finished it. They receive the jobs in their order.
+    pub(super) fn find_unfinished(&self, absent: &Sequences) -> Result<Unfinished> {
+        let jobs = self.source.content().only(absent);
+        let matches = Matches::read(jobs, self.current.iter())?;
+        let (mut unfinished, mut unclaimed) = (Unfinished::default(), absent.clone());
+        let mut consumers: Vec<_> = (self.current.iter())
+            .map(|consumer| (consumer, namesake(&self.saved, consumer)))
+            .collect();
+        consumers.sort_by_key(|(_, saved)| saved.is_none());
+        for (consumer, saved) in consumers {
+            let matching = matches.of(consumer);
+            // A new consumer owes only the jobs that it has taken over.
+            let waiting = saved.map_or_else(
+                || &matching & &unclaimed,
+                |saved| saved.unfinished(&matching),
+            );
+            unclaimed -= matching;
+            let finished = self.count_finished(consumer, saved, &waiting);
+            unfinished.certainly |= without_first(&waiting, finished.at_most);
+            unfinished.possibly |= without_first(&waiting, finished.at_least);
+        }
+        unfinished.certainly |= unclaimed;
+        Ok(unfinished)
+    }
+
+    fn count_finished(
+        &self,
+        consumer: &Consumer,
+        saved: Option<&Consumer>,
+        waiting: &Sequences,
+    ) -> Finished {
+        // A copy counts from zero whenever it connects, and acknowledges its own position.
+        if consumer.is_sourcing() {
+            let copied = waiting.rank(consumer.state.ack_floor.stream);
+            return Finished {
+                at_least: copied,
+                at_most: copied,
+            };
+        }
+        let total = total_of(consumer);
+        let earlier = match namesake(&self.of_other_history, consumer) {
+            // A restore has raised its count to the saved one.
+            Some(other) => {
+                total_of(other).max(saved.map_or(0, |saved| saved.state.delivered.consumer))
+            }
+            None => saved.map_or(0, total_of),
+        };
+        match total
+            .checked_sub(earlier)
+            .filter(|_| !consumer.is_in_memory())
+        {
+            Some(since) => Finished {
+                at_least: since.saturating_sub(self.later_jobs),
+                at_most: since,
+            },
+            // It was created again or reset, or a restore has not kept its count.
+            None => Finished {
+                at_least: 0,
+                at_most: total,
+            },
+        }
+    }
+}
+
+/// Whether a stream has used the sequences of its backup for later messages, or will.
+fn has_begun_again(stream: &StreamBackup, backup: &StreamBackup) -> bool {
+    let end = backup.scan.last_sequence;
+    let first_ns = stream.scan.totals.and_then(|totals| totals.first_time_ns);
+    let begins_within = stream.scan.live.min().is_some_and(|first| first <= end);
+    let is_later = first_ns
+        .zip(backup.last_time_ns())
+        .is_some_and(|(first_ns, end_ns)| first_ns > end_ns);
+    stream.last_sequence() < end || (begins_within && is_later)
+}
+
+fn namesake<'a>(consumers: &'a [Consumer], consumer: &Consumer) -> Option<&'a Consumer> {
+    consumers.iter().find(|other| other.name == consumer.name)
+}
+
+/// Counts the deliveries that need no acknowledgement any more. That includes those that were repeated.
+fn total_of(consumer: &Consumer) -> u64 {
+    let state = &consumer.state;
+    (state.delivered.consumer).saturating_sub(state.pending.len() as u64)
+}
+
+fn without_first(jobs: &Sequences, count: u64) -> Sequences {
+    let mut rest = jobs.clone();
+    rest.remove_range(..jobs.select(count).unwrap_or(u64::MAX));
+    rest
+}
