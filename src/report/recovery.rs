@@ -1,142 +1,232 @@
-//! Formats the end of a recovery: what came back, what is lost, and how long that took.
+//! Formats the end of a recovery: what came back, what is still missing, and what no source shows.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use super::triage::brief_triage_text;
+use lifeboat_archive::model::{count, parse_time_ns};
+use lifeboat_archive::time_text;
+use lifeboat_engine::backup::{Lack, SourceKind, Tally};
+use lifeboat_engine::triage::recovery::{Count, Recovery, Remedy, StreamRecord, remedy_for};
+use lifeboat_engine::triage::{StreamTriage, Triage};
 
-use super::triage::{brief_triage_text, list_names};
-use lifeboat_engine::triage::Triage;
+const NANOSECONDS: i64 = 1_000_000_000;
 
-/// How a stream came back. The stronger remedies come last.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Remedy {
-    #[default]
-    Servers,
-    ConsumersRestored,
-    Republished,
-    Restored,
+/// A stream that was counted.
+struct Row<'a> {
+    stream: &'a StreamTriage,
+    record: &'a StreamRecord,
+    count: &'a Count,
 }
 
-/// What has happened to a stream during a recovery.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct StreamRecovery {
-    pub(crate) remedy: Remedy,
-    /// What the last triage has said that did not call it healthy.
-    pub(crate) detail: String,
-    /// The time of the backup to restore, unless this recovery has saved it from a disk or a server.
-    pub(crate) backup_time: Option<String>,
-    pub(crate) has_lost_quorum: bool,
-    pub(crate) is_incomplete: bool,
-    /// The finding that the user has accepted.
-    pub(crate) accepted: Option<String>,
-}
-
-impl StreamRecovery {
-    fn describe_return(&self) -> Option<String> {
-        Some(String::from(match self.remedy {
-            Remedy::Servers if self.accepted.is_some() => return None,
-            Remedy::Servers => "with the servers",
-            Remedy::ConsumersRestored => "consumers restored from the backup",
-            Remedy::Republished => "messages of the backup published again",
-            Remedy::Restored => "restored",
-        }))
-    }
-
-    fn describe_losses(&self) -> Vec<String> {
-        let mut losses = Vec::new();
-        match &self.backup_time {
-            Some(time) if self.remedy == Remedy::Restored => {
-                losses.push(format!(
-                    "any messages from between the backup of {time} and the failure"
-                ));
-            }
-            Some(_) | None if self.has_lost_quorum => {
-                losses.push(String::from(
-                    "any messages that had reached only the lost servers",
-                ));
-            }
-            Some(_) | None if self.remedy >= Remedy::Republished => {
-                losses.push(String::from(
-                    "any messages from just before the failure that no backup or disk had",
-                ));
-            }
-            Some(_) | None => {}
-        }
-        if self.is_incomplete {
-            losses.push(String::from(
-                "a step was incomplete, and its lines above say why",
-            ));
-        }
-        losses.extend(
-            self.accepted
-                .iter()
-                .map(|detail| format!("accepted: {detail}")),
-        );
-        losses
-    }
-}
-
-/// Streams with the same text share a line.
-fn grouped_lines<'a>(
-    heading: &str,
-    texts: impl Iterator<Item = (&'a String, String)>,
-) -> Vec<String> {
-    let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for (label, text) in texts {
-        groups.entry(text).or_default().push(label.clone());
-    }
-    let lines = groups.into_iter();
-    lines
-        .map(|(text, labels)| format!("{heading:9} {}: {text}", list_names(&labels)))
-        .collect()
-}
-
-pub(crate) fn recovery_text(
-    streams: &BTreeMap<String, StreamRecovery>,
-    healthy: &Triage,
-    elapsed: Duration,
-) -> String {
-    let existing = healthy.streams.iter();
-    let existing = BTreeMap::from_iter(
-        existing.map(|stream| (format!("{}/{}", stream.account, stream.stream), stream)),
-    );
-    let returns = streams
-        .iter()
-        .filter(|(label, _)| existing.contains_key(*label));
-    let returns = returns.filter_map(|(label, stream)| Some((label, stream.describe_return()?)));
-    let losses = streams.iter().flat_map(|(label, stream)| {
-        let mut losses = stream.describe_losses();
-        if !existing.contains_key(label) && stream.accepted.is_none() {
-            losses.push(String::from(
-                "no server has this stream, and no backup had it",
-            ));
-        }
-        losses.into_iter().map(move |loss| (label, loss))
-    });
-
+pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Duration) -> String {
     let mut lines = vec![brief_triage_text(healthy)];
-    lines.extend(grouped_lines("came back", returns));
-    match grouped_lines("lost", losses) {
-        lost if lost.is_empty() => lines.push(format!(
-            "{:9} nothing that the servers or the backups show",
-            "lost"
-        )),
-        lost => lines.extend(lost),
+    lines.extend((!recovery.counts.is_empty()).then(|| counts_text(recovery)));
+    let mut sentences = BTreeMap::<Remark, Vec<&str>>::new();
+    for (label, record) in &recovery.journal.streams {
+        let exists = (healthy.streams.iter()).any(|stream| stream.label() == *label);
+        for remark in Remark::about(record, exists, recovery.counts.contains_key(label)) {
+            sentences.entry(remark).or_default().push(label);
+        }
     }
-    lines.push(format!(
-        "The recovery took {}.",
-        humantime::format_duration(Duration::from_secs(elapsed.as_secs()))
-    ));
-    if streams
-        .values()
-        .any(|stream| stream.remedy == Remedy::Restored)
-    {
+    lines.extend(
+        sentences
+            .iter()
+            .map(|(remark, labels)| remark.describe(&labels.join(", "))),
+    );
+
+    let elapsed = humantime::format_duration(Duration::from_secs(elapsed.as_secs()));
+    lines.push(format!("The recovery took {elapsed}."));
+    if (recovery.journal.streams.values()).any(|record| record.remedy == Remedy::Restored) {
         lines.push(String::from(
-            "Now run `sync` on each server, take a backup, and start the clients.",
+            "Now run `sync` on each server, and take a backup. Then start the clients and the scheduled backups.",
         ));
     }
     lines.join("\n")
+}
+
+/// Formats the table of the counted streams, and what explains their other messages.
+pub(crate) fn counts_text(recovery: &Recovery) -> String {
+    let streams = recovery.triage.iter().flat_map(|triage| &triage.streams);
+    let rows: Vec<_> = streams
+        .filter_map(|stream| {
+            Some(Row {
+                stream,
+                record: recovery.journal.streams.get(&stream.label())?,
+                count: recovery.counts.get(&stream.label())?,
+            })
+        })
+        .collect();
+    let mut cells = vec![["stream", "came back", "kept", "still missing"].map(str::to_owned)];
+    cells.extend(rows.iter().flat_map(Row::cells));
+
+    let width = |column: usize| cells.iter().map(|row| row[column].chars().count()).max();
+    let [names, returned, kept] = [0, 1, 2].map(|column| width(column).unwrap_or(0));
+    let table = cells.iter().map(|[name, came_back, other, missing]| {
+        format!("{name:names$}  {came_back:>returned$}  {other:>kept$}  {missing}")
+    });
+    let notes = rows.iter().flat_map(Row::notes);
+    table.chain(notes).collect::<Vec<_>>().join("\n")
+}
+
+impl Row<'_> {
+    /// Each place with missing messages has a line.
+    fn cells(&self) -> Vec<[String; 4]> {
+        let (figures, missing) = match self.count {
+            Count::Taken(tally) => (
+                [tally.came_back, tally.kept].map(|figure| figure.to_string()),
+                self.describe_missing(tally),
+            ),
+            Count::NoLogin if self.record.is_incomplete => {
+                unknown("a step was incomplete, and a count needs a --context for its account")
+            }
+            Count::NoLogin => unknown("a count needs a --context for its account"),
+            Count::Failed(reason) => unknown(reason),
+        };
+        let [came_back, kept] = figures;
+        let mut start = [self.stream.label(), came_back, kept];
+        let lines = missing.into_iter().map(|text| {
+            let [name, came_back, kept] = std::mem::take(&mut start);
+            [name, came_back, kept, text]
+        });
+        lines.collect()
+    }
+
+    fn describe_missing(&self, tally: &Tally) -> Vec<String> {
+        let mut texts: Vec<_> = tally
+            .lacks
+            .iter()
+            .map(|lack| self.describe_lack(lack))
+            .collect();
+        let consumers = tally.lost_consumers.iter();
+        texts.extend(
+            consumers.map(|name| format!("consumer {name}, which the replaced stream had")),
+        );
+        let unread = tally.unread.iter();
+        texts.extend(
+            unread.map(|source| format!("unknown, because a source can't be read: {source}")),
+        );
+        if texts.is_empty() {
+            texts.push(String::from("none that a backup or disk has"));
+        }
+        texts
+    }
+
+    fn describe_lack(&self, lack: &Lack) -> String {
+        let amount = match lack.undecided {
+            0 => lack.missing.to_string(),
+            undecided => format!("{} to {}", lack.missing, lack.missing + undecided),
+        };
+        let directory = lack.directory.display();
+        let place = match &lack.kind {
+            SourceKind::Mirror(name) => format!("{name} has, saved in {directory}"),
+            SourceKind::Replaced | SourceKind::Backup | SourceKind::Salvage => {
+                format!("{directory} has")
+            }
+        };
+        let remedy = remedy_for(self.stream, self.record, lack).and_then(|step| step.command);
+        let command = remedy.map(|command| format!(": {command}"));
+        format!("{amount}, which {place}{}", command.unwrap_or_default())
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let Count::Taken(tally) = self.count else {
+            return Vec::new();
+        };
+        let label = self.stream.label();
+        let reasons = [
+            (tally.finished, "finished"),
+            (tally.expired, "expired"),
+            (tally.replaced, "replaced by newer ones"),
+        ];
+        let reasons: Vec<_> = reasons
+            .iter()
+            .filter(|(messages, _)| *messages > 0)
+            .map(|(messages, reason)| format!("{} {reason}", count(*messages, "message")))
+            .collect();
+        let mut notes = Vec::new();
+        if !reasons.is_empty() {
+            notes.push(format!("Not missing from {label}: {}.", reasons.join(", ")));
+        }
+        if !tally.changed_settings.is_empty() {
+            let settings = tally.changed_settings.join(", ");
+            notes.push(format!(
+                "Settings of {label} that have changed: {settings}."
+            ));
+        }
+        notes
+    }
+}
+
+fn unknown(reason: &str) -> ([String; 2], Vec<String>) {
+    (
+        ["?", "?"].map(str::to_owned),
+        vec![format!("unknown: {reason}")],
+    )
+}
+
+/// What the table does not say about a stream. Streams with the same remark share a line.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Remark {
+    BackWithServers,
+    ConsumersRestored,
+    Gone,
+    Accepted(String),
+    AcceptedLoss,
+    GapAfterBackup(String),
+    GapBeforeFailure,
+    OnlyOnLostServers,
+}
+
+impl Remark {
+    fn about(record: &StreamRecord, exists: bool, is_counted: bool) -> impl Iterator<Item = Self> {
+        let outcome = match record.remedy {
+            _ if !exists => record.accepted.is_none().then_some(Self::Gone),
+            Remedy::ConsumersRestored => Some(Self::ConsumersRestored),
+            Remedy::Servers if !is_counted && record.accepted.is_none() => {
+                Some(Self::BackWithServers)
+            }
+            Remedy::Servers | Remedy::Republished | Remedy::Restored => None,
+        };
+        let gap = match &record.backup_time {
+            Some(time) if record.remedy == Remedy::Restored => {
+                let second_ns = parse_time_ns(time).map(|time_ns| time_ns - time_ns % NANOSECONDS);
+                Some(Self::GapAfterBackup(time_text(second_ns)))
+            }
+            Some(_) | None if record.has_lost_quorum => Some(Self::OnlyOnLostServers),
+            Some(_) | None => {
+                (record.remedy >= Remedy::Republished).then_some(Self::GapBeforeFailure)
+            }
+        };
+        let accepted = record.accepted.clone().map(Self::Accepted);
+        let accepted_loss = record.accepted_loss.map(|_| Self::AcceptedLoss);
+        [outcome, accepted, accepted_loss, gap]
+            .into_iter()
+            .flatten()
+    }
+
+    fn describe(&self, streams: &str) -> String {
+        match self {
+            Self::BackWithServers => {
+                format!("Back with their servers, and not counted: {streams}.")
+            }
+            Self::ConsumersRestored => format!("Consumers restored from the backup: {streams}."),
+            Self::Gone => format!("Lost, because no server and no backup has them: {streams}."),
+            Self::Accepted(finding) => format!("Accepted for {streams}: {finding}."),
+            Self::AcceptedLoss => format!("Accepted for {streams}: what the table shows."),
+            Self::GapAfterBackup(time) => {
+                format!(
+                    "Unknown: whatever was published to {streams} between {time} and the failure."
+                )
+            }
+            Self::GapBeforeFailure => format!(
+                "Unknown: whatever was published to {streams} before the failure, and no backup or disk has."
+            ),
+            Self::OnlyOnLostServers => {
+                format!(
+                    "Unknown: the messages of {streams} that had reached only the lost servers."
+                )
+            }
+        }
+    }
 }

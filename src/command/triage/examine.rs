@@ -11,6 +11,7 @@ use crate::command::saved::{Incidents, Sources};
 use crate::exit::Exit;
 use lifeboat_engine::jetstream::option_words;
 use lifeboat_engine::system::{Logins, SystemConnection};
+use lifeboat_engine::triage::recovery::Journal;
 use lifeboat_engine::triage::{Triage, TriageOptions, triage};
 
 /// The time to print the result.
@@ -34,6 +35,16 @@ impl Knowledge {
             backups: arguments.backups.clone(),
             accepted: arguments.dismiss.clone(),
         }
+    }
+
+    /// A salvage that has found nothing writes no directory.
+    pub(super) fn with(mut self, journal: &Journal) -> Self {
+        self.lost = journal.lost_servers(&self.lost);
+        let saved = journal.backups.iter().filter(|path| path.is_dir());
+        self.backups.extend(saved.cloned());
+        let patterns = journal.accepted.iter().flat_map(|text| Pattern::new(text));
+        self.accepted.extend(patterns);
+        self
     }
 }
 

@@ -1,8 +1,9 @@
 //! `triage`: says what to do after a failure. With `--apply`, it does that.
 
 pub(super) mod apply;
+mod counter;
 mod examine;
-mod journal;
+mod journal_file;
 mod operator;
 mod tasks;
 

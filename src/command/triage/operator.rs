@@ -1,5 +1,6 @@
 //! Asks the person at the terminal. No question has a default, so a stray Enter decides nothing.
 
+use std::path::Path;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -9,23 +10,12 @@ use lifeboat_wait::pause_for;
 use crate::command::{Failure, interruption, unless};
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::triage::{Answer, Step};
+use lifeboat_engine::triage::Step;
+use lifeboat_engine::triage::recovery::Reply;
 
 pub(super) struct Operator {
     pub(super) is_present: bool,
     stop: Shared<BoxFuture<'static, ()>>,
-}
-
-/// What the user has found out about a silent server.
-pub(super) enum ServerReport {
-    Checked,
-    Lost(Vec<String>),
-}
-
-pub(super) enum Decision<'a> {
-    Answer(&'a Answer),
-    LookAgain,
-    Skip,
 }
 
 impl Operator {
@@ -51,71 +41,70 @@ impl Operator {
         self.unless_stopped(pause_for(time).map(Ok)).await
     }
 
-    /// Repeats a question until its answer is one of the choices. `n` stops the recovery.
-    async fn ask<T>(
+    /// Repeats a question until its answer is one of the choices, or `n`.
+    async fn ask(
         &self,
         question: &str,
-        choose: impl Fn(&str) -> Option<T>,
-    ) -> Result<T, Failure> {
-        if !self.is_present {
-            return Err(Failure::new(
-                Exit::Failed,
-                "this step needs a person, so it needs a terminal",
-            ));
-        }
+        choose: impl Fn(&str) -> Option<Reply>,
+    ) -> Result<Reply, Failure> {
         loop {
             let text = question.to_owned();
             let asking = async { Ok(lifeboat_wait::spawn_blocking(move || ui::ask(&text)).await?) };
             match self.unless_stopped(asking).await?.as_deref() {
-                Some("n" | "N" | "no") | None => {
-                    return Err(Failure::new(Exit::Failed, "stopped at this step"));
-                }
+                Some("n" | "N" | "no") | None => return Ok(Reply::Stop),
                 Some(answer) => {
-                    if let Some(choice) = choose(answer) {
-                        return Ok(choice);
+                    if let Some(reply) = choose(answer) {
+                        return Ok(reply);
                     }
                 }
             }
         }
     }
 
-    pub(super) async fn allow(&self) -> Result<(), Failure> {
-        self.ask("Carry out this destructive step? [y/n]", |answer| {
-            is_yes(answer).then_some(())
-        })
-        .await
+    pub(super) async fn allow(&self) -> Result<Reply, Failure> {
+        self.ask("Carry out this destructive step? [y/n]", yes)
+            .await
     }
 
-    pub(super) async fn await_completion(&self) -> Result<(), Failure> {
-        self.ask(
-            "Answer y when you have done that, or n to stop. [y/n]",
-            |answer| is_yes(answer).then_some(()),
-        )
-        .await
+    /// A step can have to make a `directory`.
+    pub(super) async fn await_completion(&self, directory: Option<&str>) -> Result<Reply, Failure> {
+        loop {
+            let question = "Answer y when you have done that, or n to stop. [y/n]";
+            match (self.ask(question, yes).await?, directory) {
+                (Reply::Yes, Some(directory)) if !Path::new(directory).is_dir() => {
+                    ui::status(&format!("the current directory has no {directory} yet"));
+                }
+                (reply, _) => return Ok(reply),
+            }
+        }
     }
 
-    pub(super) async fn ask_about_server(&self, node: &str) -> Result<ServerReport, Failure> {
+    pub(super) async fn ask_about_server(&self, node: &str) -> Result<Reply, Failure> {
         let question = "Answer y when you have done that, `lost` if it will never return with its disk, `lost NAME` for a server that is not named, or n to stop. [y/lost/n]";
         self.ask(question, |answer| {
-            match Vec::from_iter(answer.split([' ', ',']).filter(|word| !word.is_empty()))[..] {
-                ["lost"] => Some(ServerReport::Lost(vec![node.to_owned()])),
-                ["lost", ref names @ ..] => Some(ServerReport::Lost(
+            let words: Vec<_> = answer
+                .split([' ', ','])
+                .filter(|word| !word.is_empty())
+                .collect();
+            match words[..] {
+                ["lost"] => Some(Reply::Lost(vec![node.to_owned()])),
+                ["lost", ref names @ ..] => Some(Reply::Lost(
                     names.iter().map(|name| (*name).to_owned()).collect(),
                 )),
-                _ => is_yes(answer).then_some(ServerReport::Checked),
+                _ => yes(answer),
             }
         })
         .await
     }
 
-    pub(super) async fn decide<'a>(&self, step: &'a Step) -> Result<Decision<'a>, Failure> {
+    pub(super) async fn decide(&self, step: &Step) -> Result<Reply, Failure> {
         let mut keys = Vec::new();
         for (answer, number) in step.answers.iter().zip(1..) {
             ui::print(&format!("  {number}: {}", answer.text))?;
             keys.push(number.to_string());
         }
         if !self.is_present {
-            return Ok(Decision::Skip);
+            return Ok(Reply::Skip);
         }
 
         let question = format!(
@@ -123,17 +112,14 @@ impl Operator {
             keys.join("/")
         );
         self.ask(&question, |answer| match answer {
-            "w" => Some(Decision::LookAgain),
-            "s" => Some(Decision::Skip),
-            _ => keys
-                .iter()
-                .position(|key| key == answer)
-                .map(|index| Decision::Answer(&step.answers[index])),
+            "w" => Some(Reply::LookAgain),
+            "s" => Some(Reply::Skip),
+            _ => keys.iter().position(|key| key == answer).map(Reply::Answer),
         })
         .await
     }
 }
 
-fn is_yes(answer: &str) -> bool {
-    matches!(answer, "y" | "Y" | "yes")
+fn yes(answer: &str) -> Option<Reply> {
+    matches!(answer, "y" | "Y" | "yes").then_some(Reply::Yes)
 }

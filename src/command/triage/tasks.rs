@@ -11,6 +11,7 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::exit::Exit;
 use crate::ui;
+use lifeboat_engine::triage::recovery::Completion;
 use lifeboat_engine::triage::{Invocation, MetaRequest};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
@@ -22,15 +23,11 @@ const TRANSIENT: [Exit; 4] = [
     Exit::Refused,
 ];
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Completion {
-    Done,
-    /// It has printed what it lacks.
-    Incomplete,
-    Failed {
-        reason: String,
-        is_transient: bool,
-    },
+/// What has come of running a task once.
+enum Attempt {
+    Final(Completion),
+    /// It can succeed later.
+    Transient(String),
 }
 
 pub(super) struct Runner<'a> {
@@ -52,7 +49,7 @@ impl Runner<'_> {
             if let Some(password) = &self.arguments.connect.system.sys_password {
                 command.env("LIFEBOAT_SYS_PASSWORD", password);
             }
-            completion_of(command.status().await?.code())
+            attempt_of(command.status().await?.code())
         })
         .await
     }
@@ -66,11 +63,8 @@ impl Runner<'_> {
                 })
             };
             Ok(match self.operator.unless_stopped(sending).await? {
-                Ok(()) => Completion::Done,
-                Err(reason) => Completion::Failed {
-                    reason,
-                    is_transient: true,
-                },
+                Ok(()) => Attempt::Final(Completion::Done),
+                Err(reason) => Attempt::Transient(reason),
             })
         })
         .await
@@ -78,36 +72,35 @@ impl Runner<'_> {
 
     async fn repeat(
         &self,
-        attempt: impl AsyncFn() -> Result<Completion, Failure>,
+        attempt: impl AsyncFn() -> Result<Attempt, Failure>,
     ) -> Result<Completion, Failure> {
         let began = Instant::now();
         loop {
-            let completion = attempt().await?;
-            let Completion::Failed {
-                reason,
-                is_transient: true,
-            } = &completion
-            else {
-                return Ok(completion);
-            };
-            if began.elapsed() >= self.patience {
-                return Ok(completion);
+            match attempt().await? {
+                Attempt::Final(completion) => return Ok(completion),
+                Attempt::Transient(reason) if began.elapsed() >= self.patience => {
+                    return Ok(Completion::Failed(reason));
+                }
+                Attempt::Transient(reason) => ui::status(&format!("{reason}; trying again")),
             }
-            ui::status(&format!("{reason}; trying again"));
             self.operator.pause(RETRY_PAUSE).await?;
         }
     }
 }
 
-fn completion_of(code: Option<i32>) -> Result<Completion, Failure> {
+fn attempt_of(code: Option<i32>) -> Result<Attempt, Failure> {
     let is = |exit: Exit| code == Some(i32::from(exit as u8));
     match code {
-        Some(0) => Ok(Completion::Done),
-        Some(_) if is(Exit::Incomplete) => Ok(Completion::Incomplete),
-        Some(code) if !is(Exit::Interrupted) => Ok(Completion::Failed {
-            reason: format!("the command has failed with exit code {code}"),
-            is_transient: TRANSIENT.into_iter().any(is),
-        }),
+        Some(0) => Ok(Attempt::Final(Completion::Done)),
+        Some(_) if is(Exit::Incomplete) => Ok(Attempt::Final(Completion::Incomplete)),
+        Some(code) if !is(Exit::Interrupted) => {
+            let reason = format!("the command has failed with exit code {code}");
+            Ok(if TRANSIENT.into_iter().any(is) {
+                Attempt::Transient(reason)
+            } else {
+                Attempt::Final(Completion::Failed(reason))
+            })
+        }
         Some(_) | None => Err(Failure::new(Exit::Interrupted, "interrupted")),
     }
 }

@@ -116,7 +116,8 @@ impl<'a> Draft<'a> {
             let out = self.directory("saved", self.situation.account_name(account));
             let includes: Vec<_> = keys.iter().flat_map(|key| include(&key.name)).collect();
             let backup = Invocation::new(&["backup", "account", &out], &includes);
-            let step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
+            let mut step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
+            step.output = Some(out.clone());
             backups.push((self.in_account(step, account, backup), out));
         }
         backups
@@ -171,6 +172,7 @@ impl<'a> Draft<'a> {
                 "Where the disks have different messages at one sequence, that of {node} counts. Keep the copies, which have the others."
             ));
         }
+        step.output = Some(out.clone());
         (step.by(Invocation::new(&["salvage"], &words)), out)
     }
 

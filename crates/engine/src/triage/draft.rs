@@ -167,7 +167,8 @@ impl<'a> Draft<'a> {
     pub(super) fn push_saving(&mut self, step: Step, directory: String) {
         self.next.backups.push(directory.clone());
         self.steps.push(Step {
-            saves: Some(directory),
+            output: Some(directory),
+            is_output_compared: true,
             ..step
         });
     }

@@ -4,7 +4,7 @@
 //! and no step deletes anything while a silent server is undeclared.
 //!
 //! `observe` collects a `situation`. `diagnosis` and `history` judge each stream, and `assessment` reduces all that to an
-//! `outage`. `plan` chooses the measures, and `wording` turns them into steps.
+//! `outage`. `plan` chooses the measures, and `wording` turns them into steps. `recovery` follows them for `--apply`.
 
 mod accounts;
 mod assessment;
@@ -15,6 +15,7 @@ mod diagnosis;
 mod disks;
 mod doubts;
 mod draft;
+mod evidence;
 mod finding;
 mod forks;
 mod history;
@@ -30,6 +31,8 @@ mod plan_tests;
 mod problem;
 #[cfg(test)]
 mod recordings;
+#[doc(hidden)]
+pub mod recovery;
 mod restores;
 mod result;
 mod run;
@@ -45,6 +48,8 @@ mod unstarted;
 mod variables;
 mod wording;
 
+#[doc(hidden)]
+pub use evidence::{BackupPlace, Evidence};
 pub use options::TriageOptions;
 pub use result::{
     Action, Answer, AnswerKind, BackupChoice, Case, Condition, NodeState, Step, StreamTriage,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::commands::{REPLACE, is_directory, pin};
+use super::commands::REPLACE;
 use super::draft::Draft;
 use super::finding::list;
 use super::links::resolve_saved;
@@ -12,7 +12,7 @@ use super::task::Invocation;
 use crate::audit::{Backup, SavedSystem};
 use crate::backup::MESSAGE_ARCHIVES_SINCE;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{absolute, option_words};
+use crate::jetstream::option_words;
 use lifeboat_archive::model::group_by_upstreams;
 use lifeboat_archive::offline::is_mirror;
 
@@ -126,7 +126,7 @@ impl Draft<'_> {
             if let Some(backup) = &self.findings[key].evidence {
                 restores.push((
                     vec![key],
-                    self.restore_stream(key, backup, self.moment_of(key, backup)),
+                    self.restore_stream(key, backup, self.commands.moment_of(key, backup)),
                 ));
             }
         }
@@ -208,38 +208,10 @@ impl Draft<'_> {
         })
     }
 
-    /// Returns the value of `--at` for a backup of a single stream.
-    fn moment_of(&self, key: &StreamKey, backup: &Backup) -> &str {
-        self.commands
-            .options
-            .moment_of(key, backup)
-            .unwrap_or("latest")
-    }
-
     /// Returns the words that name the backup of a single stream. The first is its directory or its name.
     pub(super) fn source_words(&self, key: &StreamKey, backup: &Backup) -> Vec<String> {
-        self.source_words_at(key, backup, self.moment_of(key, backup))
-    }
-
-    fn source_words_at(
-        &self,
-        key: &StreamKey,
-        Backup { path, .. }: &Backup,
-        at: &str,
-    ) -> Vec<String> {
-        if is_directory(path) {
-            return vec![absolute(path)];
-        }
-        let backups = self.commands.options.backups.as_ref();
-        let newest =
-            backups.and_then(|all| all.accounts.get(&key.account)?.newest_points.get(path));
-        let words = [
-            vec![key.name.clone()],
-            option_words("--repo", &path.to_string_lossy()),
-            option_words("--at", &pin(at, newest.copied())),
-            self.commands.identity_for(path),
-        ];
-        words.concat()
+        let at = self.commands.moment_of(key, backup);
+        self.commands.place_of(key, backup, at).words
     }
 
     /// The messages come back with new sequences, so the difference from the backup stays.
@@ -255,11 +227,14 @@ impl Draft<'_> {
                     .push(self.in_account(step, &key.account, republish));
             }
         }
-        self.steps.extend(self.acceptance(keys));
+        if let Some(mut step) = self.acceptance(keys) {
+            step.add_manual_sentence("Do that only if no message was left out.");
+            self.steps.push(step);
+        }
     }
 
     fn restore_stream(&self, key: &StreamKey, backup: &Backup, at: &str) -> Step {
-        let mut words = self.source_words_at(key, backup, at);
+        let mut words = self.commands.place_of(key, backup, at).words;
         words.extend(REPLACE.map(str::to_owned));
         let mut step = self
             .step_for(Action::Restore, RESTORE, &[key])

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use super::evidence::Evidence;
 use super::task::{Command, Task};
 use crate::audit::Unchecked;
 use crate::survey::Quorum;
@@ -198,6 +199,9 @@ pub struct StreamTriage {
     pub missing: Vec<Condition>,
     /// The backup to restore.
     pub backup: Option<BackupChoice>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub evidence: Evidence,
 }
 
 /// The backup that a stream needs. What the stream had received later is lost.
@@ -244,10 +248,15 @@ pub struct Step {
     #[doc(hidden)]
     #[serde(skip)]
     pub task: Option<Task>,
-    /// The directory that it writes, and that the next triage needs as a backup.
-    #[doc(hidden)]
+    /// The directory into which it saves streams.
     #[serde(skip)]
-    pub saves: Option<String>,
+    pub(super) output: Option<String>,
+    /// Whether the next triage needs that directory as a backup.
+    #[serde(skip)]
+    pub(super) is_output_compared: bool,
+    /// The sentences of its text that concern only a person who types the commands.
+    #[serde(skip)]
+    pub(super) manual_sentences: Vec<String>,
 }
 
 /// One way to decide.
@@ -303,7 +312,9 @@ impl Step {
             wait_seconds: 0,
             answers: Vec::new(),
             task: None,
-            saves: None,
+            output: None,
+            is_output_compared: false,
+            manual_sentences: Vec::new(),
         }
     }
 
@@ -318,10 +329,23 @@ impl Step {
         self.text.extend([" ", sentence]);
     }
 
+    pub(super) fn add_manual_sentence(&mut self, sentence: &str) {
+        self.add_sentence(sentence);
+        self.manual_sentences.push(format!(" {sentence}"));
+    }
+
+    /// Returns the step as `--apply` shows it.
+    pub(super) fn without_manual_sentences(mut self) -> Self {
+        for sentence in std::mem::take(&mut self.manual_sentences) {
+            self.text = self.text.replace(&sentence, "");
+        }
+        self
+    }
+
     /// Lets the user repeat its command for a minute, under a condition such as `until it succeeds`.
     pub(super) fn repeated(mut self, condition: &str) -> Self {
         self.repeat_seconds = 60;
-        self.add_sentence(&format!(
+        self.add_manual_sentence(&format!(
             "Repeat it {condition}; after a minute, run the triage again instead."
         ));
         self

@@ -44,6 +44,7 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
     let mut steps = word(commands, &findings, &plan(&outage));
     let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
         account: situation.account_name(&key.account).clone(),
+        evidence: commands.evidence_of(&key, &finding),
         stream: key.name,
         case: finding.case,
         detail: finding.detail,

@@ -38,26 +38,31 @@ pub(super) fn check_node(node: &str, state: Option<NodeState>) -> Step {
         Some(NodeState::Slow) => format!(
             "{node} runs, but responds too slowly. Check its load and its disk, and do not remove it. If it has thousands of streams, raise --time-limit."
         ),
-        Some(_) | None => format!(
-            "Find out why {node} does not respond. If its disk is intact, start it or repair its network. {}",
-            if_lost(node, state)
-        ),
+        Some(_) | None => {
+            let text = format!(
+                "Find out why {node} does not respond. If its disk is intact, start it or repair its network."
+            );
+            return check_silent(node, state, text);
+        }
     };
     Step::new(Action::CheckNode, text).on(node)
 }
 
 pub(super) fn check_disk(node: &str, state: Option<NodeState>) -> Step {
     let text = format!(
-        "Find out whether {node} has its disk. Do not start it yet: other servers seem to be empty, and can overwrite it. {}",
-        if_lost(node, state)
+        "Find out whether {node} has its disk. Do not start it yet: other servers seem to be empty, and can overwrite it."
     );
-    Step::new(Action::CheckNode, text).on(node)
+    check_silent(node, state, text)
 }
 
 /// A member that no server can name has no state.
-fn if_lost(node: &str, state: Option<NodeState>) -> String {
+fn check_silent(node: &str, state: Option<NodeState>, text: String) -> Step {
     let name = state.map_or_else(|| String::from("NAME"), |_| quote(node));
-    format!("Only if it will never return with that disk, repeat this command with --lost {name}.")
+    let mut step = Step::new(Action::CheckNode, text).on(node);
+    step.add_manual_sentence(&format!(
+        "Only if it will never return with that disk, repeat this command with --lost {name}."
+    ));
+    step
 }
 
 pub(super) fn start(node: &str) -> Step {
@@ -94,10 +99,11 @@ pub(super) fn stop(node: &str) -> Step {
 }
 
 pub(super) fn restart(node: &str) -> Step {
-    let text = format!(
-        "Restart {node}, and wait until its `/healthz` reports ok. If that takes two minutes, go to the last step."
-    );
-    Step::new(Action::RestartNode, text).on(node)
+    let text =
+        format!("Restart {node}, and wait until its `/healthz` reports ok, or for two minutes.");
+    let mut step = Step::new(Action::RestartNode, text).on(node);
+    step.add_manual_sentence("If it is not ok by then, go to the last step.");
+    step
 }
 
 pub(super) fn copy_store(node: &str, server: Option<&Server>, target: &str) -> Step {

@@ -39,7 +39,11 @@ async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
         before["shop", "ORDERS"] += await shop.publish("ORDERS", 3)
         output = await answer(servers, 0, "1", "y", "y")
         assert await read_all(servers) == before
-        for text in ("Continuing", "came back shop/ORDERS: restored", "recovery took"):
+        for text in (
+            "Continuing",
+            "shop/ORDERS         20     3  none",
+            "recovery took",
+        ):
             assert text in output, output
         assert not (path / "lifeboat-recovery.json").exists()
 
@@ -59,7 +63,7 @@ async def each_suspected_loss_gets_its_own_answer(path: Path) -> None:
         assert "lifeboat restore" in undecided, undecided
         output = await answer(servers, 0, "2", "1", "y", "y")
         assert await read_all(servers) == expected
-        assert "lost      billing/ORDERS: accepted" in output, output
+        assert "Accepted for billing/ORDERS" in output, output
         await servers.expect(0, f"triage --backups b {servers.logins()}")
 
 
@@ -75,7 +79,7 @@ async def restore_of_a_recreated_stream_names_what_can_be_lost(path: Path) -> No
         await servers.expect(0, f"backup system b/2 {servers.logins()}")
 
         output = await answer(servers, 0, "1", "y", "y")
-        assert "lost      shop/ORDERS: any messages from" in output, output
+        assert "Unknown: whatever was published to shop/ORDERS" in output, output
 
 
 async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
@@ -89,12 +93,14 @@ async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
 
 async def journal_of_another_system_is_refused(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
-        sample = Path(__file__).parents[3] / "compat/samples/recovery-1.json"
-        servers.write("lifeboat-recovery.json", sample.read_text())
-        result = await servers.run(f"{APPLY} --sys-context shop")
-        result.expect(
-            15, "belongs to the recovery with the options `--sys-context sys`"
-        )
+        for version in (1, 2):
+            samples = Path(__file__).parents[3] / "compat/samples"
+            sample = samples / f"recovery-{version}.json"
+            servers.write("lifeboat-recovery.json", sample.read_text())
+            result = await servers.run(f"{APPLY} --sys-context shop")
+            result.expect(
+                15, "belongs to the recovery with the options `--sys-context sys`"
+            )
         servers.write("lifeboat-recovery.json", "{")
         (await servers.run(f"{APPLY} --sys-context sys")).expect(2, "delete the file")
 
