@@ -46,9 +46,13 @@ pub(crate) fn compare_replicas<'a>(
 fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference> {
     let (led, mine) = (leader[1].state, own[1].state);
     let is_still = own[0].state == mine;
-    let has_older_start =
-        is_fork(own[1], leader[1]) && own[1].first_time_ns < leader[1].first_time_ns;
-    if is_still && leader[0].is_leader && (mine.last_seq > led.last_seq || has_older_start) {
+    let [had_older_start, has_older_start] = [0, 1].map(|survey| {
+        let (own, leader) = (own[survey], leader[survey]);
+        is_fork(own, leader) && own.first_time_ns < leader.first_time_ns
+    });
+    // An outvoted replica keeps its messages, and appends those of the new history once that is longer.
+    let is_outvoted = has_older_start && (is_still || had_older_start);
+    if leader[0].is_leader && (is_outvoted || (is_still && mine.last_seq > led.last_seq)) {
         return Some(Difference::Ahead);
     }
     if leader[0].is_leader && is_fork(own[0], leader[0]) && is_fork(own[1], leader[1]) {
@@ -119,6 +123,19 @@ mod tests {
             find_difference([leader; 2], [follower; 2]),
             Some(Difference::Diverged)
         );
+    }
+
+    #[test]
+    fn outvoted_replica_is_ahead_although_it_follows_new_messages() {
+        let [mut leader, mut follower] = [true, false].map(|is_leader| [replica(1, is_leader); 2]);
+        for survey in &mut follower {
+            survey.first_time_ns = Some(1);
+        }
+        for later in [&mut leader[1], &mut follower[1]] {
+            later.state.last_seq += 5;
+            later.state.messages += 5;
+        }
+        assert_eq!(find_difference(leader, follower), Some(Difference::Ahead));
     }
 
     #[test]

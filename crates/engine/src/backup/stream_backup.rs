@@ -110,6 +110,17 @@ impl StreamBackup {
         self.scan.last_sequence.max(self.scan.indexed_sequence)
     }
 
+    /// Returns the sequence up to which a message that it lacks was removed. A backup can leave out what arrives while it runs, and
+    /// an incomplete one can lack anything.
+    pub(crate) fn settled_sequence(&self) -> u64 {
+        if !self.missing.is_empty() {
+            return 0;
+        }
+        let reported = self.files.state().map(|state| state.last_seq);
+        let starts = [self.files.archive_facts().start_sequence, reported];
+        (starts.into_iter().flatten()).fold(self.scan.last_sequence, u64::min)
+    }
+
     /// Returns the age of the first message in nanoseconds, or 0 if it is unknown.
     pub(crate) fn age_ns(&self) -> u64 {
         let first = self.scan.totals.and_then(|sums| sums.first_time_ns);

@@ -133,15 +133,15 @@ impl Outage {
         self.streams_where(|stream| needs.contains(&stream.need))
     }
 
-    /// Returns the streams with these needs one by one, apart from the linked ones. Too many for a screen stay together.
+    /// Returns the streams with these needs one by one, apart from the linked ones and those that share the copies of disks. Too many for a screen stay together.
     pub(super) fn group_for_questions(&self, needs: &[Need]) -> Vec<Vec<StreamKey>> {
         let all = self.streams_needing(needs);
-        let (linked, others): (Vec<_>, Vec<_>) = all
-            .iter()
-            .cloned()
-            .partition(|key| self.streams[key].is_linked);
+        let (joint, others): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|key| {
+            let stream = &self.streams[key];
+            stream.is_linked || matches!(stream.need, Need::Salvage(_))
+        });
         let mut groups = Vec::from_iter(others.into_iter().map(|key| vec![key]));
-        groups.extend((!linked.is_empty()).then_some(linked));
+        groups.extend((!joint.is_empty()).then_some(joint));
         if groups.len() > MAX_QUESTIONS {
             vec![all]
         } else {

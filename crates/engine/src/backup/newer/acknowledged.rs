@@ -1,11 +1,11 @@
-//! Corrects the saved state of a live consumer by what its leader reports.
+//! Corrects the saved states of consumers by what the running stream shows.
 //!
 //! Suppose that messages 1 to 3 are pending, and a purge of one subject removes 3. The server raises the consumer sequence of the ack
 //! floor to 3, and then no longer writes the acknowledgements of 1 and 2 to its store (measured on 2.12.8 and 2.15.1). A snapshot
 //! has both as pending, so the restored consumer would repeat them.
 
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::Consumer;
+use lifeboat_archive::{Consumer, ConsumerState};
 
 /// Removes the pending messages that the report shows as acknowledged. Returns the number of those that it can't identify.
 pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo) -> u64 {
@@ -33,5 +33,19 @@ pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo
 pub(super) fn remove_false_dead_letters(consumer: &mut Consumer) {
     if consumer.state.delivered.consumer == 0 {
         consumer.state.redelivered.clear();
+    }
+}
+
+/// A consumer has its own Raft group. If empty servers have outvoted the disk of a queue, the consumer on that disk takes over the
+/// acknowledgements of the new jobs, which have the sequences of the old ones. Such a consumer starts at the first salvaged job.
+pub(super) fn remove_foreign_acknowledgements(salvaged: &mut [Consumer], live: &[Consumer]) {
+    for consumer in salvaged {
+        let is_copy_of = |live: &Consumer| {
+            live.name == consumer.name
+                && live.state.delivered.stream >= consumer.state.delivered.stream
+        };
+        if live.iter().any(is_copy_of) && !consumer.is_sourcing() {
+            consumer.state = ConsumerState::default();
+        }
     }
 }

@@ -4,7 +4,9 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::acknowledged::{remove_acknowledged, remove_false_dead_letters};
+use super::acknowledged::{
+    remove_acknowledged, remove_false_dead_letters, remove_foreign_acknowledgements,
+};
 use super::addition::Addition;
 use super::alignment::{Alignment, HistoryEnd};
 use super::consumers::{MergedConsumers, Side};
@@ -73,7 +75,7 @@ impl Merge {
                 end: HistoryEnd {
                     last_sequence: backup.scan.last_sequence,
                     time_ns: backup.last_time_ns(),
-                    settled_sequence: settled_sequence(&backup),
+                    settled_sequence: backup.settled_sequence(),
                 },
                 request,
                 rules,
@@ -201,6 +203,12 @@ impl Merge {
         mut addition: Addition,
     ) -> Result<Sequences> {
         let live_consumers = self.live_consumers(replaced, reports, &mut addition.report)?;
+        if addition.history == History::Parted
+            && self.rules.model.meaning == Meaning::Jobs
+            && self.backup.files.is_salvage()
+        {
+            remove_foreign_acknowledgements(&mut self.backup.consumers, &live_consumers);
+        }
         let consumers = self.merge_consumers(&live_consumers, &addition)?;
         addition.report.add_consumers(&consumers, &addition.lacking);
         self.remove_outdated(&mut addition, &consumers.retained)?;
@@ -381,17 +389,4 @@ impl Merge {
     fn content<'a>(&'a self, messages: &'a Sequences) -> Content<'a> {
         Content::of(&self.backup).only(messages)
     }
-}
-
-/// A backup can leave out what arrives while it runs, and an incomplete one can lack anything.
-fn settled_sequence(backup: &StreamBackup) -> u64 {
-    if !backup.missing.is_empty() {
-        return 0;
-    }
-    let reported = backup.files.state().map(|state| state.last_seq);
-    let starts = [backup.files.archive_facts().start_sequence, reported];
-    starts
-        .into_iter()
-        .flatten()
-        .fold(backup.scan.last_sequence, u64::min)
 }
