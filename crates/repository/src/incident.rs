@@ -99,7 +99,7 @@ impl Incident {
         match (self.lost_messages, self.doubtful_messages) {
             (0, 0) => None,
             (0, jobs) => Some(format!(
-                "{}, unless a consumer that was reset or created again since had received them",
+                "{}, unless a consumer that was reset or created again since had received them (a purge or a full queue drops waiting jobs)",
                 count(jobs, "message")
             )),
             (lost, _) => Some(format!(

@@ -97,7 +97,10 @@ fn describe_doubt(doubt: Doubt) -> &'static str {
         Doubt::ResetConsumer => {
             "whether a consumer was reset after it had finished the jobs that are gone"
         }
-        Doubt::EditedLimits => "whether an edit of the limits or a purge has removed messages",
+        Doubt::EvictedJobs => "whether a full queue has dropped jobs that no consumer had received",
+        Doubt::EditOrPurge | Doubt::EditedLimits => {
+            "whether an edit of the limits or a purge has removed messages"
+        }
         Doubt::UnseenDeletion => {
             "whether clients have deleted the keys that are gone, or a purge has"
         }

@@ -54,6 +54,22 @@ impl Span<'_> {
         ledger.add_doubt(Doubt::Jobs, rest);
     }
 
+    /// Singles out the undelivered jobs among those that a full queue can have evicted. `rest` has the jobs that no limit explains.
+    pub(super) fn account_for_evicted_jobs(&self, rest: &Sequences, ledger: &mut Ledger) {
+        let mut unexpired = self.removed.clone();
+        self.apply_age(&mut unexpired, &mut Ledger::default());
+        let [all, unexplained] =
+            [&unexpired, rest].map(|jobs| self.find_largest_shortfall(jobs).jobs);
+        let evicted = all
+            .saturating_sub(unexplained)
+            .min(ledger.count(Doubt::NearLimit));
+        if evicted > 0 {
+            let others = ledger.undecided.remove(&Doubt::NearLimit).unwrap_or(0) - evicted;
+            ledger.add_doubt(Doubt::NearLimit, others);
+            ledger.add_doubt(Doubt::EvictedJobs, evicted);
+        }
+    }
+
     /// Returns the later state of the very same consumer.
     fn follow(&self, before: &Worker) -> Option<&Worker> {
         self.later

@@ -69,7 +69,7 @@ impl Span<'_> {
         rest
     }
 
-    fn apply_age(&self, rest: &mut Sequences, ledger: &mut Ledger) {
+    pub(super) fn apply_age(&self, rest: &mut Sequences, ledger: &mut Ledger) {
         let Some(age_ns) = self.later.rules.limits.age_ns else {
             return;
         };

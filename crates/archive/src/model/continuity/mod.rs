@@ -12,6 +12,7 @@
 //! A message counts as lost only if no ordinary work can have removed it. Missing evidence leads to a [`Doubt`].
 
 mod copies;
+mod edits;
 mod history;
 mod jobs;
 mod limits;
@@ -35,5 +36,7 @@ pub use recovery::{count_gap_after, is_loss_undone};
 pub(crate) use remains::{Remains, relate_remains, relate_unordered};
 pub use removals::{count_new_gaps, explain};
 pub use rules::{Rules, StreamKind};
-pub use sighting::{Answers, CopyPosition, Counts, End, KeyChanges, Mark, Sighting, Worker};
+pub use sighting::{
+    Answers, CopyPosition, Counts, EarlierLimits, End, KeyChanges, Mark, Sighting, Worker,
+};
 pub use verdict::{Doubt, Evidence, Ledger, Parting, Relation};

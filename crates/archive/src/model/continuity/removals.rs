@@ -1,26 +1,59 @@
 //! Accounts for the messages that a stream has removed.
 
+use super::edits::TightestLimits;
 use super::limits::is_expiry_skew;
 use super::rules::StreamKind;
 use super::sighting::Sighting;
 use super::span::Span;
 use super::verdict::{Doubt, Ledger};
+use crate::model::Retention;
 
 /// Accounts for the earlier messages that are gone. The sightings must not have [other histories](super::find_other_history).
 pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
     let span = Span::new(earlier, later);
+    if earlier.has_other_limits_than(later) {
+        explain_edit(&span)
+    } else {
+        explain_span(&span)
+    }
+}
+
+/// Limits only leave a doubt then, because the edit can be the accident.
+fn explain_edit(span: &Span<'_>) -> Ledger {
+    let count_lost = |candidates: Vec<Retention>| {
+        let counts = candidates.into_iter().map(|limits| {
+            let mut later = span.later.clone();
+            later.rules.limits = limits;
+            // The keys were compared under the current limits.
+            later.answers.keys = None;
+            explain_span(&Span::new(span.earlier, &later)).lost
+        });
+        counts.min().unwrap_or(0).min(span.removed.len())
+    };
+    let limits = TightestLimits::of(span.earlier, span.later);
+    let lost = count_lost(limits.possible);
+    let suspect = count_lost(limits.likely).max(lost);
+
+    let mut ledger = Ledger {
+        lost,
+        ..Ledger::default()
+    };
+    ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
+    ledger.add_doubt(Doubt::EditOrPurge, suspect - lost);
+    ledger.add_doubt(Doubt::EditedLimits, span.removed.len() - suspect);
+    ledger
+}
+
+fn explain_span(span: &Span<'_>) -> Ledger {
+    let Span { earlier, later, .. } = *span;
     let mut ledger = Ledger::default();
     ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
-    // New limits explain nothing, because the edit can be the accident.
-    if earlier.has_other_limits_than(later) {
-        ledger.add_doubt(Doubt::EditedLimits, span.removed.len());
-        return ledger;
-    }
     let rest = span.apply_limits(span.removed.clone(), &mut ledger);
     if has_transient_messages(earlier, later) {
         ledger.add_doubt(Doubt::Transient, rest.len());
     } else if later.rules.is_queue() {
         span.account_for_jobs(&rest, &mut ledger);
+        span.account_for_evicted_jobs(&rest, &mut ledger);
     } else if later.rules.replaces_values() {
         span.account_for_values(&rest, &mut ledger);
     } else {

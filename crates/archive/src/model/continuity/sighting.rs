@@ -2,6 +2,7 @@
 
 use super::rules::Rules;
 use crate::Sequences;
+use crate::model::Retention;
 
 /// By how much a new leader's clock can be behind, so that a later message is older.
 pub(super) const LEADER_SKEW_NS: i64 = 100_000_000;
@@ -98,6 +99,16 @@ pub struct Answers {
     pub slowest_copy: Option<CopyPosition>,
 }
 
+/// What is known of the limits from an earlier sighting up to an edit.
+#[derive(Debug, Clone, Default)]
+pub enum EarlierLimits {
+    #[default]
+    Digest,
+    Known(Retention),
+    /// A later backup has had further ones.
+    EditedAgain,
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct Sighting {
     pub created_ns: Option<i64>,
@@ -105,6 +116,7 @@ pub struct Sighting {
     /// Only the rules of the later sighting are used, because restore points store just a digest of the limits.
     pub rules: Rules,
     pub limits_digest: Option<String>,
+    pub limits: EarlierLimits,
     pub counts: Counts,
     pub end: End,
     /// A message up to this sequence that the sighting lacks was removed. A later one can have been left out.

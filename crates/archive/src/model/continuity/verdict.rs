@@ -33,6 +33,11 @@ pub enum Doubt {
     RecreatedQueue,
     /// The oldest jobs are gone without deliveries, as after a partial purge, or after work and the reset of a consumer.
     ResetConsumer,
+    /// The limits were edited, and no known ones remove the messages.
+    EditOrPurge,
+    /// A full queue has evicted jobs that its consumer has not received, unless that was reset.
+    EvictedJobs,
+    /// The earlier or the current limits can have removed the messages.
     EditedLimits,
     /// A key is gone, and so is a later message that can have deleted it.
     UnseenDeletion,
@@ -59,6 +64,8 @@ impl Doubt {
             | Self::ReplacedInterest
             | Self::RecreatedQueue
             | Self::ResetConsumer
+            | Self::EditOrPurge
+            | Self::EvictedJobs
             | Self::EditedLimits
             | Self::UnseenDeletion
             | Self::ExpirySkew => false,

@@ -80,7 +80,7 @@ impl Pair<'_> {
     /// The loss of half of the backup is critical.
     fn describe_removals(self, ledger: &Ledger) -> Option<Absence> {
         if ledger.lost == 0 {
-            return self.describe_unreceived_jobs(ledger);
+            return self.describe_suspicion(ledger);
         }
         let lost = count(ledger.lost, "message");
         let is_most = ledger.lost >= self.backup.messages.div_ceil(2);
@@ -130,13 +130,23 @@ impl Pair<'_> {
         }
     }
 
-    /// These doubts are warnings, because a deletion, a reset or a purge has certainly happened.
-    fn describe_unreceived_jobs(self, ledger: &Ledger) -> Option<Absence> {
+    /// These doubts are warnings, because a deletion, a reset, an edit or a purge has certainly happened.
+    fn describe_suspicion(self, ledger: &Ledger) -> Option<Absence> {
         if let jobs @ 1.. = ledger.count(Doubt::ResetConsumer) {
             let loss = format!("it has lost {}", count(jobs, "message"));
             return Some(self.gone_unless_reset(&loss, Severity::Warning));
         }
-        let what = if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
+        let what = if let messages @ 1.. = ledger.count(Doubt::EditOrPurge) {
+            format!(
+                "it lacks {} that its current limits do not remove; a purge or an earlier limit has removed them",
+                count(messages, "message")
+            )
+        } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {
+            format!(
+                "it was full, and has dropped {} that its consumer has not received; raise its limits",
+                count(jobs, "job")
+            )
+        } else if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
             format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",
                 count(jobs, "message")

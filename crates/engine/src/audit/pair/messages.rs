@@ -11,8 +11,8 @@ use crate::audit::reader::Reader;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
 use lifeboat_archive::model::continuity::{
-    Doubt, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps, find_other_history,
-    has_expired, is_recreated,
+    Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
+    find_other_history, has_expired, is_recreated,
 };
 use lifeboat_archive::model::count;
 
@@ -33,7 +33,8 @@ impl Outcome<'_> {
     }
 
     fn lost_messages(&self) -> u64 {
-        self.verdict.ledger.lost.max(self.new_gaps)
+        let ledger = &self.verdict.ledger;
+        (ledger.lost + ledger.count(Doubt::EditOrPurge)).max(self.new_gaps)
     }
 
     fn forget_confirmed_loss(&mut self) {
@@ -43,6 +44,7 @@ impl Outcome<'_> {
                 && confirmation.messages >= Some(self.lost_messages())
         }) {
             self.verdict.ledger.lost = 0;
+            self.verdict.ledger.undecided.remove(&Doubt::EditOrPurge);
             self.new_gaps = 0;
         }
     }
@@ -153,7 +155,7 @@ impl<'a> Pair<'a> {
             })
             .collect();
         let mut outcomes = Vec::<Outcome<'_>>::new();
-        let mut edited_limits = None;
+        let (mut edited_limits, mut is_edited_again) = (None, false);
         for pair in [self].into_iter().chain(earlier) {
             let mut saved = pair.sighting();
             if outcomes.last().is_some_and(Outcome::has_other_history) {
@@ -166,6 +168,10 @@ impl<'a> Pair<'a> {
                 }
             }
             // Other limits at a later backup can have removed the messages of this one too.
+            is_edited_again |= edited_limits.is_some() && edited_limits != saved.limits_digest;
+            if is_edited_again {
+                saved.limits = EarlierLimits::EditedAgain;
+            }
             if saved.has_other_limits_than(&inquiry.stream) {
                 edited_limits.clone_from(&saved.limits_digest);
             }

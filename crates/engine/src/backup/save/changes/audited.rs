@@ -123,6 +123,7 @@ impl Baseline {
                 gaps: None,
                 replaces_values: rules.replaces_values(),
             }),
+            limits: Some(rules.limits),
             ..Self::default()
         };
         baseline.add_source_positions(files);

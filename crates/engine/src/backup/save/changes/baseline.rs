@@ -11,7 +11,7 @@ use crate::backup::save::preflight::SourceState;
 use crate::continuity::last_values::LastValues;
 use crate::jetstream::{KnownSequences, StreamState};
 use lifeboat_archive::model::continuity::StreamKind;
-use lifeboat_archive::model::{is_short_lived, parse_time_ns};
+use lifeboat_archive::model::{Retention, is_short_lived, parse_time_ns};
 use lifeboat_archive::offline::sha256;
 use lifeboat_archive::{Sequences, sequences_as_text};
 
@@ -54,6 +54,9 @@ pub struct Baseline {
     /// Not set for a point.
     #[serde(skip)]
     pub(super) directory: Option<DirectoryFacts>,
+    /// Not set for a point, which has only their digest.
+    #[serde(skip)]
+    pub(super) limits: Option<Retention>,
 }
 
 /// How a backup in a directory differs from a point.

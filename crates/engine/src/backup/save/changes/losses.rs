@@ -27,7 +27,8 @@ impl Loss {
         if self.consumers.is_empty() {
             self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)
                 + ledger.count(Doubt::RecreatedQueue)
-                + ledger.count(Doubt::ResetConsumer);
+                + ledger.count(Doubt::ResetConsumer)
+                + ledger.count(Doubt::EvictedJobs);
         }
         let unusual = ledger
             .undecided

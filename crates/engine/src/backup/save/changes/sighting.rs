@@ -1,7 +1,7 @@
 //! Turns the stored form of a backup or a point into a sighting.
 
 use super::baseline::Baseline;
-use lifeboat_archive::model::continuity::{Counts, End, Mark, Sighting};
+use lifeboat_archive::model::continuity::{Counts, EarlierLimits, End, Mark, Sighting};
 use lifeboat_archive::model::parse_time_ns;
 
 impl Baseline {
@@ -33,6 +33,7 @@ impl Baseline {
             created_ns: self.created.as_deref().and_then(parse_time_ns),
             read_at_ns: holdings.read_at_ns,
             limits_digest: Some(holdings.limits.clone()).filter(|digest| !digest.is_empty()),
+            limits: (self.limits.clone()).map_or(EarlierLimits::Digest, EarlierLimits::Known),
             counts: Counts {
                 messages: self.live.len(),
                 first_sequence,
