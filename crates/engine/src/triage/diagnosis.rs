@@ -136,6 +136,7 @@ impl Stream<'_> {
             .or_else(|| self.judge_group(seen))
             .or_else(|| self.judge_room(seen))
             .or_else(|| self.judge_surplus())
+            .or_else(|| self.judge_damage(seen))
             .or_else(|| self.judge_history(seen))
             .or_else(|| self.judge_unstarted_replica(seen))
             .or_else(|| self.judge_progress(seen))

@@ -70,6 +70,18 @@ impl Stream<'_> {
         self.acceptable(finding, self.absences().next())
     }
 
+    /// A server reports dropped messages for as long as it has the stream, so only a restore ends that.
+    pub(super) fn judge_damage(self, seen: &SeenStream) -> Option<Finding> {
+        self.situation.dropped_bytes.get(self.key)?;
+        let loss = (self.absences()).find(|absence| absence.kind == AbsenceKind::MessagesGone)?;
+        let reason = format!(
+            "{} has dropped damaged messages ({})",
+            list(&seen.peers),
+            self.acceptance(Some(loss))
+        );
+        Some(self.acceptable(self.restore(loss.backup()?, &reason), Some(loss)))
+    }
+
     /// Finds a stream that has lost what its backup has.
     pub(super) fn judge_history(self, seen: &SeenStream) -> Option<Finding> {
         let loss = self.absences().find(|one| {
@@ -113,14 +125,19 @@ impl Stream<'_> {
         if let (newest, Some(orphan)) = self.newest_and_orphan()?
             && newest.messages > 0
         {
-            let detail = format!(
-                "{}its backups have two histories: {} has {}, and the later {} has {}",
-                self.describe_empty_server(seen),
-                self.place(orphan),
-                count(orphan.messages, "message"),
-                self.place(newest),
-                newest.messages,
-            );
+            let (place, saved) = (self.place(orphan), count(orphan.messages, "message"));
+            let is_purged =
+                seen.info.state.first_seq > 1 && newest.last_sequence >= orphan.last_sequence;
+            let detail = if is_purged {
+                format!("{}; {place} has {saved}", loss.summary())
+            } else {
+                format!(
+                    "{}its backups have two histories: {place} has {saved}, and the later {} has {}",
+                    self.describe_empty_server(seen),
+                    self.place(newest),
+                    newest.messages,
+                )
+            };
             return Some(
                 self.acceptable(choice(Need::ChoiceOfHistory, orphan, detail), Some(loss)),
             );

@@ -77,7 +77,7 @@ impl RecoverySearch<'_> {
         };
 
         let regained = before
-            .find_regained(self.connection, &incident.stream)
+            .find_regained(self.connection, &incident.stream, &incident.lost_consumers)
             .await;
         if !incident.has_lost_messages() {
             return Ok(regained.consumers);

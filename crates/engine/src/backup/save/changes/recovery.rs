@@ -1,7 +1,7 @@
 //! Finds out whether a stream has been recovered since a loss.
 
 use super::baseline::Baseline;
-use crate::continuity::ask_about_history;
+use crate::continuity::{ask_about_history, concealed};
 use crate::jetstream::Connection;
 use lifeboat_archive::model::continuity::Relation;
 
@@ -11,7 +11,7 @@ use lifeboat_archive::model::continuity::Relation;
 pub struct Regained {
     /// It has that history, and lacks no message of it that ordinary work would have kept.
     pub messages: bool,
-    /// It has each consumer, and none has started again.
+    /// It has each of the lost consumers, and no consumer has started again.
     pub consumers: bool,
 }
 
@@ -24,12 +24,22 @@ impl Baseline {
 
     /// Compares the running stream with this backup. Without a response, nothing counts as regained.
     #[doc(hidden)]
-    pub async fn find_regained(&self, connection: &Connection, stream: &str) -> Regained {
-        let regained = Box::pin(self.ask_server(connection, stream)).await;
+    pub async fn find_regained(
+        &self,
+        connection: &Connection,
+        stream: &str,
+        lost_consumers: &[String],
+    ) -> Regained {
+        let regained = Box::pin(self.ask_server(connection, stream, lost_consumers)).await;
         regained.unwrap_or_default()
     }
 
-    async fn ask_server(&self, connection: &Connection, stream: &str) -> Option<Regained> {
+    async fn ask_server(
+        &self,
+        connection: &Connection,
+        stream: &str,
+        lost_consumers: &[String],
+    ) -> Option<Regained> {
         let info = connection.leader_info(stream).await.ok()?;
         let consumers = connection.list_consumers(stream).await.ok()?;
         let saved = self.sighting();
@@ -43,11 +53,17 @@ impl Baseline {
                 .lost_ack_floor(consumer, &info.state)
                 .is_some()
         };
+        // The user can have accepted the loss of other consumers.
+        let is_lost = |name: &String| {
+            lost_consumers
+                .iter()
+                .any(|lost| concealed(lost) == concealed(name))
+        };
         Some(Regained {
             messages: has_messages
                 && verdict.relation == Relation::Continues
                 && verdict.ledger.lost == 0,
-            consumers: self.lacking_consumers(stream, names).is_empty()
+            consumers: !self.lacking_consumers(stream, names).iter().any(is_lost)
                 && !consumers.infos.iter().any(has_started_again),
         })
     }
