@@ -31,6 +31,8 @@ pub(super) struct RestoreJob<'a> {
     pub(super) reservations: &'a Reservations,
     /// What its comparison could not check.
     pub(super) unchecked: &'a std::sync::OnceLock<String>,
+    /// What a restored mirror skips of its upstream.
+    pub(super) gap: &'a std::sync::OnceLock<String>,
 }
 
 /// The turn of a job to add and delete streams.

@@ -104,6 +104,14 @@ pub struct ConsumerList {
     pub unresponsive: Vec<String>,
 }
 
+/// How far a push consumer is, and whether it has a subscriber.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Subscription {
+    pub(crate) ack_floor: SequencePair,
+    #[serde(default)]
+    pub(crate) push_bound: bool,
+}
+
 impl Connection {
     /// Creates a durable pull consumer, or updates an existing one.
     ///
@@ -134,6 +142,11 @@ impl Connection {
         let call = format!("CONSUMER.DURABLE.CREATE.{stream}.{name}");
         let response: ConfigResponse = self.call(&call, &body).await?;
         Ok(response.config)
+    }
+
+    pub(crate) async fn subscription_of(&self, stream: &str, name: &str) -> Result<Subscription> {
+        let call = format!("CONSUMER.INFO.{stream}.{name}");
+        self.read(&call, &json!({})).await
     }
 
     /// Lets a consumer continue at a sequence. That needs nats-server 2.14.

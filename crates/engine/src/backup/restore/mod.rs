@@ -4,6 +4,7 @@ mod proof;
 pub(super) mod replace;
 pub(super) mod restore_account;
 pub(super) mod restore_stream;
+mod rewind;
 mod rollback;
 mod rollback_scope;
 pub(super) mod series;

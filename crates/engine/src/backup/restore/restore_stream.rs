@@ -139,6 +139,7 @@ pub(super) fn restore_into<'a>(
             stop: stop.shared(),
             reservations: target.reservations,
             unchecked: &std::sync::OnceLock::new(),
+            gap: &std::sync::OnceLock::new(),
         };
         let result = execute(&job).await;
         turn.end().await;
@@ -158,6 +159,7 @@ pub(super) fn restore_into<'a>(
         }
         summary.notes.extend(comparison.missing_messages.notes());
         summary.notes.extend(job.unchecked.get().cloned());
+        summary.missing.extend(job.gap.get().cloned());
         summary.replicas = comparison.replicas;
         summary.missing_messages = comparison.missing_messages;
         (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
