@@ -86,7 +86,7 @@ cases! {
     #[ignore = "slow"]
     stream_fits_a_smaller_server_as_advised: "2.15.1",
     #[ignore = "slow"]
-    stream_without_a_way_back_is_saved_and_deleted: "2.15.1",
+    stream_without_a_way_back_is_replaced_once_it_has_room: "2.15.1",
 }
 
 cases! {

@@ -187,7 +187,7 @@ async def stream_fits_a_smaller_server_as_advised(path: Path, version: str) -> N
             assert await (await servers.login("shop")).read("ORDERS") == payloads
 
 
-async def stream_without_a_way_back_is_saved_and_deleted(
+async def stream_without_a_way_back_is_replaced_once_it_has_room(
     path: Path, version: str
 ) -> None:
     async with shop_servers(path, version) as servers:
@@ -199,11 +199,9 @@ async def stream_without_a_way_back_is_saved_and_deleted(
         for _ in range(10):
             await shop.client.request("ORDERS.x", os.urandom(100_000), 30)
         await shop.create("IDLE", max_bytes=3 << 19)
-        await servers.expect(
-            15, f"{RESTORE} --if-exists replace", "back it up and delete it"
-        )
-        await servers.expect(0, f"backup stream ORDERS newer {SHOP}")
-        await shop.api("STREAM.DELETE.ORDERS")
-        await servers.expect(0, RESTORE)
+        replace = f"{RESTORE} --if-exists replace --keep-old newer"
+        await servers.expect(15, replace, "remove that obstacle first")
+        await update(shop, "IDLE", max_bytes=-1)
+        await servers.expect(0, replace)
         assert await shop.read("ORDERS") == payloads
         await servers.expect(0, "cat newer --to 2", *newer)

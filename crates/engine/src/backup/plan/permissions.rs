@@ -26,8 +26,9 @@ pub(crate) async fn check_permissions(
     for (plan, mut subjects) in plans.into_iter().zip(required) {
         subjects.retain(|subject| denied.contains(subject));
         plan.denied_subjects.extend(subjects);
+        // A denied request can be the cause of the other obstacles.
         plan.obstacles
-            .extend(describe_denied(&plan.denied_subjects));
+            .splice(..0, describe_denied(&plan.denied_subjects));
         all_denied.extend(plan.denied_subjects.iter().cloned());
     }
     Ok(MissingPermissions::of(connection, all_denied))

@@ -57,8 +57,7 @@ impl RestorePlan {
         self.denied_subjects.extend(way_back.denied_subjects);
         if !way_back.obstacles.is_empty() {
             self.obstacles.push(format!(
-                "the existing stream could not be put back if the restore fails ({}); to restore anyway, back it up \
-                 and delete it first",
+                "the existing stream could not be put back if the restore fails ({}); remove that obstacle first, or restore beside it with --rename",
                 way_back.obstacles.join("; ")
             ));
         }
