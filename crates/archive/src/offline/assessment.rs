@@ -162,7 +162,10 @@ fn compare_digests(backup: &BackupFiles, manifest: &Manifest, archive_sha256: &s
         defects.push(DefectKind::Manifest.at("the archive", detail));
     }
     if sha256(&backup.metadata_text) != manifest.metadata_sha256 {
-        defects.push(DefectKind::Manifest.at(METADATA_FILE, WRONG_DIGEST));
+        let detail = format!(
+            "{WRONG_DIGEST}, so it was edited or damaged; undo an edit, and restore with --rename, --set or --config instead"
+        );
+        defects.push(DefectKind::Manifest.at(METADATA_FILE, detail));
     }
     defects
 }

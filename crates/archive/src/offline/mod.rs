@@ -13,6 +13,7 @@ mod convert_account;
 mod digest;
 mod document;
 mod durability;
+mod edit;
 mod error;
 mod extract;
 mod hasher;

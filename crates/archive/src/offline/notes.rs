@@ -7,16 +7,17 @@ use super::account::AccountFiles;
 use super::account_streams::open_streams;
 use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
+use super::edit::Edit;
 use super::manifest::{ArchiveFacts, BackupMethod, Manifest, ManifestFile};
 use super::system_files::SystemFiles;
 use crate::BackupLayout;
 use crate::model::{Origin, Retention, count};
 
 impl BackupFiles {
-    /// Returns the notes of the backup, in sentences. A backup without a manifest has none.
+    /// Returns the notes of the backup, in sentences. A backup without a manifest has one only if it was edited.
     pub fn notes(&self) -> Vec<String> {
         let Some(manifest) = &self.manifest else {
-            return Vec::new();
+            return self.edit().iter().map(Edit::describe).collect();
         };
         match self.manifest_file().and_then(|file| file.notes) {
             Some(notes) => notes,

@@ -337,6 +337,8 @@ impl Reading {
         let is_message_archive = self.blocks.is_empty();
         let is_incomplete = match (manifest, &state) {
             (Some(manifest), _) => !manifest.missing.is_empty(),
+            // A filter has left its gaps, which prove no deletion.
+            (None, _) if survey.source.backup.edit().is_some() => true,
             (None, Some(state)) => {
                 is_message_archive && !survey.is_damaged() && survey.present.len() < state.messages
             }
