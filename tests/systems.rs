@@ -575,3 +575,28 @@ cases! {
     #[ignore = "slow"]
     removed_server_is_not_mentioned_at_the_end,
 }
+
+cases! {
+    tallied:
+    figures_equal_the_ledger,
+    #[ignore = "slow"]
+    figures_equal_the_ledger_after_further_accidents,
+    #[ignore = "slow"]
+    step_that_drops_newer_messages_and_a_consumer_is_counted,
+    republication_that_stores_nothing_accepts_no_loss,
+}
+
+cases! {
+    overlooked:
+    purge_after_an_edit_of_the_limits_is_reported,
+    #[ignore = "slow"]
+    messages_return_that_an_undone_limit_has_evicted,
+    jobs_that_a_full_queue_drops_are_a_warning,
+    #[ignore = "slow"]
+    recovery_from_a_damaged_block_ends,
+    incident_closes_with_one_consumer_accepted_and_one_restored,
+    #[ignore = "slow"]
+    restored_mirror_gets_what_its_durable_consumer_has_passed,
+    salvaged_jobs_ignore_the_acknowledgements_of_another_history,
+    edited_backup_says_so_and_proves_no_deletion,
+}
