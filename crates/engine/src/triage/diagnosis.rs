@@ -180,7 +180,7 @@ impl Stream<'_> {
             .first()
             .filter(|(worst, _)| *worst <= Difference::Diverged)?;
         let (own, led) = (seen.replicas.get(node)?.state, seen.info.state);
-        let detail = format!(
+        let mut detail = format!(
             "its replicas have different histories: {node} has {} up to sequence {}, and the leader {} has {} up to {}",
             count(own.messages, "message"),
             own.last_seq,
@@ -188,6 +188,10 @@ impl Stream<'_> {
             led.messages,
             led.last_seq
         );
+        // A consumer that has kept its position acknowledges the new jobs at the sequences before it (measured on 2.15.1).
+        if worst == Difference::Ahead && seen.info.settings().is_queue() {
+            detail.push_str("; new jobs can have left the queue without a delivery");
+        }
         let disks = seen
             .replicas
             .keys()
