@@ -51,6 +51,7 @@ impl Census<'_> {
                 source,
                 snapshot: self.snapshot,
                 before: self.before(),
+                all_sources: self.sources,
                 now_ns: self.now_ns,
             };
             tally.add(source, &inquest.explain(unmatched)?);
@@ -100,10 +101,12 @@ impl Census<'_> {
             .iter()
             .filter_map(|record| record.side.checked_sub(1))
             .peekable();
-        let was_there = self.before().is_some() && sources.peek() == Some(&0);
-        self.beginning != Beginning::Kept
-            && !was_there
-            && sources.any(|source| self.sources[source].kind != SourceKind::Replaced)
+        // A restore that was refused has replaced nothing.
+        let was_lacking = match self.before() {
+            Some(_) => sources.peek() != Some(&0),
+            None => self.beginning == Beginning::Absent,
+        };
+        was_lacking && sources.any(|source| self.sources[source].kind != SourceKind::Replaced)
     }
 
     /// Returns the absent messages without those that the stream has with another time.

@@ -34,6 +34,7 @@ pub(super) struct Inquest<'a> {
     pub(super) snapshot: &'a StreamBackup,
     /// The stream as the recovery has found it.
     pub(super) before: Option<&'a StreamBackup>,
+    pub(super) all_sources: &'a [Source],
     pub(super) now_ns: i64,
 }
 
@@ -54,7 +55,8 @@ impl Inquest<'_> {
 
         if model.meaning == Meaning::Jobs {
             let work = Work::of(self.source, self.snapshot, self.before)?;
-            let unfinished = work.find_unfinished(&rest)?;
+            let unfinished =
+                work.find_unfinished(&work.find_waiting_on_disks(&rest, self.all_sources))?;
             fates.undecided = unfinished.possibly - &unfinished.certainly;
             fates.missing = unfinished.certainly;
             fates.finished = rest.len() - fates.missing.len() - fates.undecided.len();

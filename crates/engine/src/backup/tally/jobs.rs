@@ -4,6 +4,7 @@
 //! of a backup are absent, 10 later ones are gone too, and the consumer has finished 40 since. Then 30 are finished, 160 are missing,
 //! and 10 are undecided, because the later jobs can have been purged.
 
+use super::result::SourceKind;
 use super::source::Source;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
@@ -49,6 +50,19 @@ impl<'a> Work<'a> {
             of_other_history: parted.map_or(Ok(Vec::new()), StreamBackup::complete_consumers)?,
             later_jobs: later.saturating_sub(after(&snapshot.scan.live, end).len()),
         })
+    }
+
+    /// Leaves out the jobs of a backup that had left the queue before the failure, as an intact later disk shows. The failure can have
+    /// destroyed the counts of their deliveries.
+    pub(super) fn find_waiting_on_disks(&self, jobs: &Sequences, sources: &[Source]) -> Sequences {
+        let is_later_disk = |other: &&Source| {
+            self.source.kind == SourceKind::Backup
+                && other.backup.files.is_salvage()
+                && other.backup.missing.is_empty()
+                && !has_begun_again(&other.backup, &self.source.backup)
+        };
+        let disks = sources.iter().filter(is_later_disk);
+        disks.fold(jobs.clone(), |waiting, disk| waiting & &disk.messages)
     }
 
     /// A job is finished once each of its consumers has finished it. They receive the jobs in their order.

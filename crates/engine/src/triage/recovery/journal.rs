@@ -71,7 +71,7 @@ pub struct StreamRecord {
     pub accepted: Option<String>,
     /// How many of the messages and consumers that a tally has missed the user has accepted as lost.
     pub accepted_loss: Option<u64>,
-    /// The commands that have tried to add what a tally has missed.
+    /// The commands that have added what they can, so that a tally does not offer them again.
     pub(super) attempts: BTreeSet<String>,
 }
 
@@ -185,10 +185,13 @@ impl Journal {
             self.backups
                 .extend(step.is_output_compared.then(|| output.into()));
         }
+        let adds_messages = [Action::Restore, Action::Republish].contains(&step.action);
+        let attempt = (step.command.as_ref()).filter(|_| adds_messages && step.streams.len() == 1);
         for label in &step.streams {
             let record = self.record(label);
             record.is_incomplete |= is_incomplete;
             record.was_saved |= step.output.is_some();
+            record.attempts.extend(attempt.cloned());
         }
     }
 

@@ -357,15 +357,13 @@ impl Recovery {
             }
         };
         let label = &question.streams[0];
-        let record = self.journal.record(label);
         if answer.kind == AnswerKind::Accept {
-            record.accepted_loss = Some(self.counts.get(label).map_or(0, lacking_in));
+            let lacking = self.counts.get(label).map_or(0, lacking_in);
+            self.journal.record(label).accepted_loss = Some(lacking);
             return self.settle(waiting);
         } else if answer.steps.is_empty() {
             return self.leave_open();
         }
-        let commands = answer.steps.iter().filter_map(|step| step.command.clone());
-        record.attempts.extend(commands);
         self.plan = Plan::new(answer.steps, true);
         self.proceed()
     }

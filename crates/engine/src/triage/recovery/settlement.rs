@@ -75,7 +75,7 @@ pub fn remedy_for(stream: &StreamTriage, record: &StreamRecord, lack: &Lack) -> 
         (Step::new(Action::Republish, text), command)
     } else {
         let text = format!(
-            "Restore {label}. Its publishers get errors meanwhile. It keeps its settings, its consumers and its newer messages."
+            "Restore {label}. Its publishers get errors meanwhile. It keeps its settings, its consumers and its newer messages. If a consumer has lost its count, finished jobs return too."
         );
         let words = [source, REPLACE.map(str::to_owned).into()];
         let command = Invocation::new(&["restore", "stream"], &words.concat());

@@ -210,6 +210,26 @@ fn difference_is_accepted_only_after_a_complete_tally() {
 }
 
 #[test]
+fn remedy_that_the_user_has_declined_is_offered_again() {
+    let (mut world, mut recovery) = (World::with_restore(), attended(Journal::default()));
+    (world.missing, world.has_remedy, world.choice) = (5, true, Reply::Skip);
+    assert_eq!(
+        world.drive(&mut recovery, MAX_ORDERS),
+        Some(Ending::Incomplete)
+    );
+    (world.choice, world.permission) = (Reply::Answer(0), Reply::Stop);
+    assert_eq!(
+        world.drive(&mut recovery, MAX_ORDERS),
+        Some(Ending::Stopped)
+    );
+    world.permission = Reply::Yes;
+    assert_eq!(
+        world.drive(&mut recovery, MAX_ORDERS),
+        Some(Ending::Recovered)
+    );
+}
+
+#[test]
 fn acceptance_covers_no_larger_loss() {
     let (mut world, mut recovery) = (World::with_restore(), attended(Journal::default()));
     (world.missing, world.choice) = (5, Reply::Answer(1));
