@@ -24,6 +24,7 @@ mod measure;
 mod observe;
 mod options;
 mod outage;
+mod places;
 mod plan;
 #[cfg(test)]
 mod plan_tests;
