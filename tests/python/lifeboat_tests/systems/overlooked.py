@@ -26,11 +26,15 @@ async def purge_after_an_edit_of_the_limits_is_reported(path: Path) -> None:
             shop, place = await start(servers), Place(servers, is_repository)
             await shop.create("ORDERS", max_bytes=10**9)
             await shop.create("RING", max_msgs=10)
-            for stream in ("ORDERS", "RING"):
+            await shop.create("LOWERED", max_msgs=40)
+            await shop.create("VALUES", max_msgs_per_subject=5)
+            for stream in ("ORDERS", "RING", "LOWERED", "VALUES"):
                 await shop.publish(stream, 20)
             await place.back_up()
             await shop.publish("RING", 5)
             await update(shop, "RING", max_msgs=40)
+            await update(shop, "LOWERED", max_msgs=5)
+            await update(shop, "VALUES", max_msgs_per_subject=2)
             await update(shop, "ORDERS", max_bytes=2 * 10**9)
             assert await place.losses() == []
             await shop.api("STREAM.PURGE.ORDERS")

@@ -56,6 +56,10 @@ impl Span<'_> {
 
     /// Singles out the undelivered jobs among those that a full queue can have evicted. `rest` has the jobs that no limit explains.
     pub(super) fn account_for_evicted_jobs(&self, rest: &Sequences, ledger: &mut Ledger) {
+        // A limit per subject replaces a waiting job on purpose.
+        if self.later.rules.limits.per_subject.is_some() {
+            return;
+        }
         let mut unexpired = self.removed.clone();
         self.apply_age(&mut unexpired, &mut Ledger::default());
         let [all, unexplained] =

@@ -54,7 +54,8 @@ impl Span<'_> {
         let later = self.later;
         self.apply_age(&mut rest, ledger);
         // An eviction and a rollup leave the message that caused them, until a worker finishes that.
-        if self.added() > 0 && (later.counts.messages > 0 || later.rules.is_queue()) {
+        let can_evict = self.added() > 0 || self.is_edited;
+        if can_evict && (later.counts.messages > 0 || later.rules.is_queue()) {
             self.apply_count(&mut rest, ledger);
             if later.answers.begins_with_rollup == Some(true)
                 && later.counts.first_sequence > self.earlier.end.sequence

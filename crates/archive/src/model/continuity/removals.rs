@@ -26,7 +26,12 @@ fn explain_edit(span: &Span<'_>) -> Ledger {
             later.rules.limits = limits;
             // The keys were compared under the current limits.
             later.answers.keys = None;
-            explain_span(&Span::new(span.earlier, &later)).lost
+            let edited = Span {
+                is_edited: true,
+                may_trim_subjects: span.later.rules.limits.per_subject.is_some(),
+                ..Span::new(span.earlier, &later)
+            };
+            explain_span(&edited).lost
         });
         counts.min().unwrap_or(0).min(span.removed.len())
     };

@@ -8,6 +8,10 @@ pub(super) struct Span<'a> {
     pub(super) later: &'a Sighting,
     /// The earlier messages that are gone. Without lists of sequences, these are the fewest and oldest that fit the counts.
     pub(super) removed: Sequences,
+    /// Whether the limits were edited. A lowered one removes messages without new ones.
+    pub(super) is_edited: bool,
+    /// Whether that can have been the limit per subject.
+    pub(super) may_trim_subjects: bool,
 }
 
 impl<'a> Span<'a> {
@@ -20,6 +24,8 @@ impl<'a> Span<'a> {
             earlier,
             later,
             removed,
+            is_edited: false,
+            may_trim_subjects: false,
         }
     }
 

@@ -20,7 +20,10 @@ impl Span<'_> {
     pub(super) fn account_for_values(&self, removed: &Sequences, ledger: &mut Ledger) {
         let vanished = self.count_vanished_subjects(removed);
         let mut deleted = self.count_unseen_deletions(vanished);
-        ledger.lost = self.count_unreplaceable(removed).max(vanished - deleted);
+        ledger.lost = vanished - deleted;
+        if !self.may_trim_subjects {
+            ledger.lost = ledger.lost.max(self.count_unreplaceable(removed));
+        }
         let keys = self.later.answers.keys.as_ref();
         if let Some(keys) = keys {
             let mut values = self.find_unevicted_values(keys);

@@ -143,7 +143,7 @@ impl Pair<'_> {
             )
         } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {
             format!(
-                "it was full, and has dropped {} that its consumer has not received; raise its limits",
+                "it has dropped {} that its consumer has not received, and can have been full; check its limits",
                 count(jobs, "job")
             )
         } else if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
