@@ -125,10 +125,18 @@ impl Workload<'_> {
         Ok(())
     }
 
-    /// A point is right to report the messages that the workload has deleted or purged.
+    /// A point is right to report the messages that the workload has deleted or purged, and the jobs that a full queue has dropped.
     fn add_alarm(&self, of: &str, alarm: &str, violations: &mut Violations) {
         let is_true = |name| alarm.starts_with(&format!("stream {name} has lost "));
-        if !self.reduced.iter().any(is_true) || alarm.contains("lost consumer") {
+        let streams = self.model.case.streams.iter().enumerate();
+        let limited: Vec<_> = streams
+            .filter(|(_, settings)| {
+                settings.kind.is_queue() && settings.max_msgs.or(settings.max_bytes).is_some()
+            })
+            .map(|(stream, _)| self.model.name(stream))
+            .collect();
+        let is_eviction = alarm.contains("a full queue") && limited.iter().any(is_true);
+        if !(self.reduced.iter().any(is_true) || is_eviction) || alarm.contains("lost consumer") {
             violations.add(Rule::FalseAlarm, format!("{of}: {alarm}"));
         }
     }

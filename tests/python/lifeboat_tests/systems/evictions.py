@@ -9,6 +9,7 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
+from lifeboat_tests.advice.fixtures import add_worker
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
@@ -46,10 +47,17 @@ async def feed(client: Plain, queue: str, published: int, worked: int) -> None:
     await work(client, queue, min(worked, state["messages"]))
 
 
+async def has_dropped_jobs(client: Plain, queue: str) -> bool:
+    state = (await client.api(f"STREAM.INFO.{queue}"))["state"]
+    delivered = (await client.api(f"CONSUMER.INFO.{queue}.worker"))["delivered"]
+    return bool(state["last_seq"] - state["messages"] > delivered["consumer_seq"])
+
+
 async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
     """The jobs after the second backup reach every limit, or could have by their sizes."""
 
     async def judge(is_fresh: bool) -> None:
+        harmed = {one.name for one in queues if await has_dropped_jobs(shop, one.name)}
         for command in (LOGINS, f"{TRIAGE} --time-limit 2m"):
             result = await servers.run(f"{command} --backups b")
             cases = cases_of(result.json)
@@ -57,9 +65,9 @@ async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
                 one.name for one in queues if cases[f"shop/{one.name}"] != "healthy"
             }
             undecided = set() if is_fresh else unchecked_streams(result.json, "whether")
-            assert certain - undecided <= lost <= purged, (
+            assert certain - undecided <= lost <= harmed, (
                 certain - lost,
-                lost - purged,
+                lost - harmed,
             )
 
     variants = itertools.product(LIMITS, (False, True), (0, 10, 40))
@@ -132,7 +140,8 @@ async def full_queue_that_is_busy_during_its_backup_is_healthy(path: Path) -> No
         # Only queues that are saved together get later jobs.
         for queue in ("JOBS", "OTHER"):
             await shop.create(queue, retention="workqueue", max_msgs=500)
-            await shop.add_consumer(queue, "worker")
+            # With a filter, the evictions are undecided, and raise no warning.
+            await add_worker(shop, queue, filter_subject=f"{queue}.x")
             await shop.publish(queue, 500)
         await until(save_with_gap)
         for later in ("b/2", "b/3"):

@@ -379,7 +379,7 @@ async def work_and_limits_before_a_restore_are_no_loss(path: Path) -> None:
         shop, numbers = await servers.login("shop"), itertools.count()
         queue = Stream(shop, "JOBS", "queue", "none", random.Random(1))
         await queue.begin()
-        await shop.create("LOG")
+        await shop.create("LOG", max_msgs=100)
         await shop.create("KEY", max_msgs_per_subject=1)
         for name in ("LOG", "KEY"):
             await shop.publish(name, 10)
@@ -392,7 +392,7 @@ async def work_and_limits_before_a_restore_are_no_loss(path: Path) -> None:
         for name in ("LOG", "KEY"):
             await shop.publish(name, 10)
         await back_up_and_triage()
-        await limit(-1)
+        await limit(100)
         await back_up_and_triage()
         await servers.rebuild()
         await follow_triage(servers, "--backups b")

@@ -445,7 +445,10 @@ async def distant_limit_explains_no_purge_of_a_queue(path: Path) -> None:
                 result = await servers.run(f"{command} {backups}")
                 cases = cases_of(result.json)
                 harmed = {name for name, case in cases.items() if case != "healthy"}
-                assert harmed == {"shop/COUNT_PURGED", "shop/SIZE_PURGED"}, result
+                assert harmed == {f"shop/{queue}" for queue in queues}, result
+                for row in result.json["streams"]:
+                    is_lost = "that its limits do not remove" in row["detail"]
+                    assert is_lost == row["stream"].endswith("PURGED"), row
 
 
 async def start_with_worker_and_copy(servers: Servers, jobs: int) -> Plain:
