@@ -8,8 +8,11 @@ import random
 import re
 
 from lifeboat_tests.disasters.draw import Fate
+from lifeboat_tests.disasters.figures import Figures
 from lifeboat_tests.disasters.operator import RECOVERY_SECONDS, Operator
 from lifeboat_tests.disasters.site import Site
+from lifeboat_tests.disasters.transcript import Transcript
+from lifeboat_tests.disasters.witness import Witness
 from lifeboat_tests.systems.terminal import Terminal, terminal
 
 # The words of each step that needs a person, with its action.
@@ -43,7 +46,15 @@ class Attendant(Operator):
         self.kill, self.was_killed = kill, False
         # The commands that were typed into a shell.
         self.commands = 0
-        self.output = ""
+        self.transcript, self.witness = Transcript(), Witness(site)
+        # The figures of the ledger for the rows of the tally.
+        self.figures: list[Figures] = []
+        # The servers that the running command knows to be lost.
+        self.declared: set[str] = set()
+
+    @property
+    def output(self) -> str:
+        return self.transcript.text
 
     @property
     def summary(self) -> str:
@@ -56,19 +67,19 @@ class Attendant(Operator):
     async def attend_until_healthy(self) -> None:
         while True:
             self.triages += 1
+            self.declared.clear()
             with terminal(self.site, f"{self.triage} --apply") as session:
                 try:
                     was_killed = await self.attend(session)
                 finally:
                     self.log(session.output)
-                    self.output += session.output
                 if not was_killed:
                     assert await session.exit_code() == 0, session.output[-2000:]
                     return
 
     async def attend(self, session: Terminal) -> bool:
         """Returns whether it has killed the command."""
-        while question := await session.next_question():
+        while question := await self.transcript.next_question(session):
             session.answer(await self.reply(question))
             if self.kill and not self.was_killed and self.kill.value in question:
                 self.was_killed = True
@@ -81,29 +92,38 @@ class Attendant(Operator):
     async def reply(self, question: str) -> str:
         last_line = question.splitlines()[-1]
         if "destructive step?" in last_line:
+            if re.search("DESTRUCTIVE: (Restore|Publish)", question):
+                await self.witness.look()
             return "y"
         if "Choose a number" in last_line:
-            is_repair = any(words in question for words in REPAIRS)
+            has_remedy = "1: To stop" not in question
+            is_repair = has_remedy and any(words in question for words in REPAIRS)
             if is_repair or "If nothing has changed" in question:
                 return "1"
             return "2" if "2: To leave it" in question else "w"
         if "`lost`" in last_line and (lost := self.undeclared(question)):
+            self.declared.update(lost)
             return f"lost {' '.join(lost)}"
         await self.act(question)
         return "y"
 
     def undeclared(self, question: str) -> list[str]:
-        """Returns the lost servers, unless the step is about another one."""
+        """Returns the lost servers, unless the step is about another one.
+
+        A server without a name is one of the others, once the lost ones are declared.
+        """
         lost = self.site.nodes_with(Fate.LOST)
         named = [node for node in self.site.nodes if f" {node} " in f" {question}"]
-        return [node for node in lost if node in named or not named]
+        if named:
+            return [node for node in lost if node in named]
+        return [node for node in lost if node not in self.declared]
 
     async def act(self, question: str) -> None:
         if "Read the logs of the servers. If their disks are full" in question:
             self.actions.append("start-servers")
             return await self.start_servers()
         if "Stop the publishers" in question:
-            return await self.site.stop_publishers_of_memory()
+            return await self.site.publishers.stop_for_memory()
         if "create the streams again" in question:
             return await self.create_stream()
         for pattern, action in MANUAL_STEPS.items():

@@ -1,91 +1,195 @@
-"""Finds what a disaster has left, and checks that the recovery has kept it."""
+"""Checks that a recovery has kept what the disaster has left, or has named the loss."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import asyncio
+import math
+import re
+from collections.abc import AsyncIterator, Iterator
 
-from lifeboat_tests.disasters.site import (
-    ACKNOWLEDGED,
-    CONSUMER_REPLICAS,
-    PUBLISHED,
-    Site,
-    consume,
+from nats.errors import Error
+
+from lifeboat_tests.disasters.attendant import Attendant
+from lifeboat_tests.disasters.clients import Message, consume, read_messages
+from lifeboat_tests.disasters.figures import Count
+from lifeboat_tests.disasters.ledger import (
+    BUCKET,
+    MIRROR,
+    OBJECTS,
+    QUEUE,
+    UPSTREAM,
+    WORKER,
+)
+from lifeboat_tests.disasters.remains import Remains
+from lifeboat_tests.disasters.site import Site
+from lifeboat_tests.disasters.table import Bounds, parse_table
+from lifeboat_tests.disasters.workload import ACKNOWLEDGED, is_log
+from lifeboat_tests.systems.plain import Plain, until
+
+MIRROR_SECONDS = 60
+# What the output says of the jobs that a worker receives a second time.
+REPEAT_FIGURE = re.compile(rf"of shop/{QUEUE} will receive (\d+) finished")
+REPEAT_WARNING = re.compile(
+    r"jobs that are done|(what was|any|the) finished|finished jobs (can )?return"
 )
 
 
-@dataclass
-class Remains:
-    """What a stream still has on a disk, in a running server, or in the backup."""
+class Oracle:
+    """Collects all problems, so that one defect does not hide another."""
 
-    payloads: list[str]
-    ack_floors: dict[str, int]
+    def __init__(self, site: Site, shop: Plain, output: str = "") -> None:
+        self.site, self.shop, self.ledger = site, shop, site.ledger
+        self.output, self.summary = output, output.rsplit("\n\n", 1)[-1]
+        self.table = parse_table(self.summary)
+        self.streams: dict[str, list[Message]] = {}
+        self.problems: list[str] = []
 
+    async def read_streams(self) -> None:
+        """Has to run before the checks that publish or consume."""
+        for stream in await self.shop.streams():
+            self.streams[stream] = await read_messages(self.shop, stream)
 
-def read_disks(site: Site, pattern: str) -> list[bytes]:
-    paths = site.directory.glob(f"n*/jetstream/shop/streams/{pattern}")
-    return [path.read_bytes() for path in paths]
+    def ids_of(self, stream: str) -> list[str]:
+        return [message.id for message in self.streams.get(stream, [])]
 
+    def report(self, stream: str, problem: str) -> None:
+        self.problems.append(f"{stream}: {problem}")
 
-async def find_served(site: Site) -> set[str]:
-    """Returns the streams whose leader has all messages."""
-    served = set()
-    for node in site.awake_nodes():
-        # A paused server can block the way to another region.
-        system = await site.login("sys", node)
-        body = {"server_name": node, "account": "shop", "streams": True}
-        report = await system.request("$SYS.REQ.SERVER.PING.JSZ", body)
-        for account in report["data"].get("account_details", []):
-            served |= {
-                stream["name"]
-                for stream in account.get("stream_detail", [])
-                if stream["state"]["messages"] == 2 * PUBLISHED
-                and stream.get("cluster", {"leader": node}).get("leader") == node
-            }
-    return served
+    def check_figures(self, attendant: Attendant) -> None:
+        witness = attendant.witness
+        for stream in self.streams:
+            row = self.table.get(stream)
+            if row and stream in self.ledger.streams:
+                sightings = witness.before_repair(stream)
+                period = attendant.transcript.last_count_of(stream)
+                count = Count(
+                    self.ledger, stream, self.streams[stream], sightings, period
+                )
+                figures = count.figures()
+                attendant.log(
+                    f"ledger: {stream} {figures.came_back} of {figures.total}"
+                )
+                attendant.figures.append(figures)
+                for problem in figures.compare(row):
+                    self.report(stream, problem)
+            elif row and (row.came_back or 0) + (row.kept or 0) != len(
+                self.streams[stream]
+            ):
+                self.report(stream, f"has {len(self.streams[stream])} messages: {row}")
+            elif not row and witness.first_restore_of(stream) < math.inf:
+                self.report(stream, "was restored, and is not in the table")
 
+    async def check_streams(self, remains: dict[str, Remains]) -> None:
+        for stream, expected in remains.items():
+            for problem in self.check_messages(stream, expected):
+                self.report(stream, problem)
+            if stream in self.streams:
+                async for problem in self.check_setup(stream, expected):
+                    self.report(stream, problem)
+        checks = {
+            QUEUE: self.check_queue,
+            OBJECTS: self.check_objects,
+            MIRROR: self.check_mirror,
+        }
+        for stream in self.streams:
+            try:
+                await self.check_service(stream, remains.get(stream))
+                if stream in checks:
+                    await checks[stream]()
+            except (AssertionError, Error, asyncio.TimeoutError) as error:
+                self.report(stream, repr(error))
 
-async def find_remains(site: Site) -> dict[str, Remains]:
-    served, has_backup = await find_served(site), site.disaster.has_backup
-    remains = {}
-    for stream, published in site.published.items():
-        blocks = b"".join(read_disks(site, f"{stream}/msgs/*.blk"))
-        saved = published[:PUBLISHED] if has_backup else []
-        payloads = [
-            payload
-            for payload in published
-            if stream in served or payload in saved or payload.encode() in blocks
-        ]
-        floors = dict.fromkeys(CONSUMER_REPLICAS, ACKNOWLEDGED) if has_backup else {}
-        for consumer in CONSUMER_REPLICAS:
-            # After two bytes of header come the two floors, each in one byte here.
-            states = read_disks(site, f"{stream}/obs/{consumer}/o.dat")
-            if any(state[3:4] == bytes([2 * ACKNOWLEDGED]) for state in states):
-                floors[consumer] = 2 * ACKNOWLEDGED
-        if payloads:
-            remains[stream] = Remains(payloads, floors)
-    return remains
+    def check_messages(self, stream: str, expected: Remains) -> Iterator[str]:
+        ids = self.ids_of(stream)
+        known = set(expected.ids)
+        # No disk has had the later messages of a stream in memory, and a mirror can lag.
+        if "memory" not in stream and stream != MIRROR:
+            known |= self.ledger.acknowledged_after_failure(stream)
+        lost = self.ledger.needed(known | set(ids)) - set(ids)
+        row = self.table.get(stream)
+        named = row.missing if row else Bounds(0, 0)
+        if len(lost) not in named or not (named.is_exact or stream == QUEUE):
+            verb = "lacks" if stream in self.streams else "is gone with"
+            yield f"{verb} {len(lost)} messages that a source had, and the table names {named}"
+        elif lost and is_log(stream):
+            yield f"has lost {len(lost)} messages"
+        gone = self.ledger.content(stream) - set(ids) - lost
+        if row and row.destroyed > len(gone):
+            yield f"no source has {row.destroyed} in the table, {len(gone)} in the ledger"
+        # A mirror receives the messages again that were republished from it.
+        if len(ids) != len(set(ids)) and stream != MIRROR:
+            yield f"has {len(ids) - len(set(ids))} messages twice"
+        if stream in (BUCKET, OBJECTS) and (old := set(ids) - self.ledger.needed(ids)):
+            yield f"has {len(old)} messages of replaced versions"
 
+    async def check_setup(self, stream: str, expected: Remains) -> AsyncIterator[str]:
+        config = (await self.shop.api(f"STREAM.INFO.{stream}"))["config"]
+        for setting, value in expected.edits.items():
+            is_named = re.search(rf"shop/{stream}\b.*\b{setting}\b", self.summary)
+            if config.get(setting) != value and not is_named:
+                yield f"has lost the edit of {setting}, and the summary does not say so"
+        if name := expected.new_consumer:
+            row = self.table.get(stream)
+            lacks = row.lacks if row else []
+            exists = await self.shop.api(f"CONSUMER.INFO.{stream}.{name}")
+            if not exists and not any(f"consumer {name}" in text for text in lacks):
+                yield f"has lost the consumer {name}, and the table does not say so"
 
-async def check_recovery(site: Site, remains: dict[str, Remains]) -> None:
-    shop = await site.login("shop")
-    streams = await shop.streams()
-    for stream, expected in remains.items():
-        assert stream in streams, f"{stream} is gone"
-        lost = set(expected.payloads) - set(await shop.read(stream))
-        assert not lost, f"{stream} has lost {len(lost)} messages"
-        for consumer, floor in expected.ack_floors.items():
-            sequence = await consume(shop, stream, consumer)
+    async def check_service(self, stream: str, expected: Remains | None) -> None:
+        """Consumers continue at their positions, and the stream accepts messages."""
+        for consumer, floor in expected.ack_floors.items() if expected else ():
+            message = await consume(self.shop, stream, consumer)
+            sequence = message.metadata.sequence.stream
             assert floor < sequence <= 2 * ACKNOWLEDGED + 1, (
-                f"{stream}/{consumer} was at {floor}, and continues with {sequence}"
+                f"{consumer} was at {floor}, and continues with {sequence}"
             )
-    for stream in streams:
-        stored = await shop.read(stream)
-        assert len(stored) == len(set(stored)) or stream.startswith("ballast"), stream
-        # No disk has had the messages of a stream in memory.
-        later = [] if "memory" in stream else site.later.get(stream, [])
-        lost = set(later) - set(stored)
-        assert not lost, f"{stream} has lost {len(lost)} of {len(later)} later messages"
-        await shop.publish(stream, 1)
+        if stream == BUCKET:
+            jetstream = self.shop.client.jetstream()
+            await until(lambda: jetstream.publish("$KV.carts.next", b"value"))
+        elif stream not in (MIRROR, OBJECTS):
+            await self.shop.publish(stream, 1)
+
+    async def check_queue(self) -> None:
+        """Works the queue off. It has at least the job that `check_service` has added."""
+        delivered: set[str] = set()
+        waiting = self.ledger.needed(self.ids_of(QUEUE))
+        while True:
+            info = await self.shop.api(f"CONSUMER.INFO.{QUEUE}.{WORKER}")
+            assert info, "the worker is gone"
+            if info["num_pending"] + info["num_ack_pending"] == 0 and delivered:
+                break
+            delivered.add((await consume(self.shop, QUEUE, WORKER)).data.decode())
+        if skipped := waiting - delivered:
+            self.report(QUEUE, f"the worker skips {len(skipped)} waiting jobs")
+        self.check_repeats(len(delivered & self.ledger.finished_jobs))
+
+    def check_repeats(self, repeated: int) -> None:
+        """A figure can be too low only beside a warning without a figure."""
+        figure = REPEAT_FIGURE.search(self.summary)
+        announced = int(figure[1]) if figure else 0
+        lines = (line for line in self.output.splitlines() if QUEUE in line)
+        has_warning = any(map(REPEAT_WARNING.search, lines))
+        if announced > repeated or (announced < repeated and not has_warning):
+            problem = (
+                f"{repeated} finished jobs return, and the output names {announced}"
+            )
+            self.report(QUEUE, problem)
+
+    async def check_objects(self) -> None:
+        """The client compares each object with its digest."""
+        store = await self.shop.client.jetstream().object_store("files")
+        entries = (self.ledger.entries[part] for part in self.ids_of(OBJECTS))
+        for name in {str(entry.name) for entry in entries}:
+            await asyncio.wait_for(store.get(name), 30)
+        await until(lambda: store.put("next", b"content"))
+
+    async def check_mirror(self) -> None:
+        async def probe() -> None:
+            copied = await read_messages(self.shop, MIRROR)
+            lacking = set(self.ids_of(UPSTREAM)) - {message.id for message in copied}
+            assert not lacking, f"lacks {len(lacking)} messages of its upstream"
+
+        await until(probe, MIRROR_SECONDS)
 
 
 async def check_next_day(site: Site) -> None:

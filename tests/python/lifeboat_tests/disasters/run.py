@@ -18,9 +18,12 @@ from nats.errors import Error
 
 from lifeboat_tests.disasters.attendant import Attendant, Kill
 from lifeboat_tests.disasters.draw import Disaster
+from lifeboat_tests.disasters.figures import Figures
 from lifeboat_tests.disasters.operator import Operator
-from lifeboat_tests.disasters.oracle import check_next_day, check_recovery, find_remains
+from lifeboat_tests.disasters.oracle import Oracle, check_next_day
+from lifeboat_tests.disasters.remains import find_remains
 from lifeboat_tests.disasters.site import Site
+from lifeboat_tests.disasters.workload import Workload
 from lifeboat_tests.server import VERSION
 
 
@@ -43,13 +46,27 @@ async def survive_with_apply(
 
 async def rehearse(operator: Operator) -> None:
     site = operator.site
-    await site.prepare()
+    await site.form_cluster()
+    await Workload(site, await site.login("shop")).run()
     await site.strike()
     remains = await find_remains(site)
-    async with site.publishers():
+    for stream, found in remains.items():
+        operator.log(f"remains: {stream} {len(site.ledger.needed(found.ids))}")
+    async with site.publishers.running():
         await operator.recover()
-    await check_recovery(site, remains)
-    await check_next_day(site)
+
+    attendant = operator if isinstance(operator, Attendant) else None
+    output = attendant.output if attendant else ""
+    oracle = Oracle(site, await site.login("shop"), output)
+    await oracle.read_streams()
+    if attendant:
+        oracle.check_figures(attendant)
+    await oracle.check_streams(remains)
+    try:
+        await check_next_day(site)
+    except AssertionError as error:
+        oracle.report("the next day", str(error))
+    assert not oracle.problems, "\n".join(oracle.problems)
 
 
 async def run_case(
@@ -74,7 +91,7 @@ async def run_once(
             attendant = await survive_with_apply(path, disaster, kill)
         except (AssertionError, Error, OSError, RuntimeError) as error:
             (path / "failure.txt").write_text(traceback.format_exc())
-            print(f"FAIL {disaster}: see {path}: {error!r:.300}", flush=True)
+            print(f"FAIL {disaster}: see {path}: {error!r:.900}", flush=True)
             return None
     shutil.rmtree(path)
     actions = " ".join(attendant.actions)
@@ -92,7 +109,8 @@ async def main() -> int:
     add("--kill-every", type=int, default=5, help="killed cases [default: 5]")
     options = parser.parse_args()
     drawn = [Disaster.draw(options.seed, number) for number in range(options.cases)]
-    disasters, jobs = options.disasters or drawn, asyncio.Semaphore(options.jobs)
+    given = [disaster.with_account(options.seed) for disaster in options.disasters]
+    disasters, jobs = given or drawn, asyncio.Semaphore(options.jobs)
     results = await asyncio.gather(
         *(
             run_case(disaster, number % options.kill_every == 0, jobs)
@@ -105,7 +123,13 @@ async def main() -> int:
         print(f"killed: {sum(attendant.was_killed for attendant in passed)}")
         print_counts("typed commands", [attendant.commands for attendant in passed])
         print_counts("manual steps", [len(attendant.actions) for attendant in passed])
+        print_rows([row for attendant in passed for row in attendant.figures])
     return 0 if passed and len(passed) == len(results) else 1
+
+
+def print_rows(rows: list[Figures]) -> None:
+    exact = sum(row.came_back.is_exact and row.total.is_exact for row in rows)
+    print(f"rows of the tally: {len(rows)}, of which the ledger knows {exact} exactly")
 
 
 def print_counts(name: str, counts: list[int]) -> None:
