@@ -85,8 +85,8 @@ pub(super) async fn find_absences_through(
     };
     let results = compare_all(reader, &facts.streams, &backups, contents).await;
     let (mut all, mut unchecked) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
-    for result in results {
-        all.extend(result.absences);
+    for mut result in results {
+        all.append(&mut result.absences);
         if result.is_void
             && let Some(backup) = backups.newest.remove(&result.stream)
         {
@@ -97,11 +97,9 @@ pub(super) async fn find_absences_through(
                 reason: String::from("the stream was wiped, created again or restored since"),
             });
         } else {
-            for omission in result.omissions {
-                unchecked
-                    .entry(omission)
-                    .or_default()
-                    .push(result.stream.clone());
+            for omission in &result.omissions {
+                let label = result.label_for(*omission);
+                unchecked.entry(*omission).or_default().push(label);
             }
         }
     }

@@ -6,6 +6,8 @@ use lifeboat_archive::model::continuity::{Doubt, Probe};
 pub(super) const STORAGE_LIMITS: &str =
     "whether the backups fit into the storage limits; a restore with --dry-run checks that";
 pub(super) const UNDECIDED: &str = "it is undecided";
+/// Follows the number of messages that an unusual doubt concerns.
+pub(super) const IN_BACKUP: &str = "in its backup of";
 /// What the system account can't see in a stream.
 pub(crate) const REGROWN: &str = "were rolled back or purged and have grown again";
 
@@ -49,7 +51,11 @@ impl Omission {
 
     pub(super) fn remark_about(self, streams: &[String]) -> String {
         let remark = format!("{}: {}", self.describe(), streams.join(", "));
-        if matches!(self, Self::Undecided(_) | Self::AllowedDeletions) {
+        if self == Self::Undecided(Doubt::EditedLimits) {
+            format!(
+                "{UNDECIDED} {remark}; to get them back, raise the limit and run `lifeboat restore stream` with --if-exists replace --keep-newer"
+            )
+        } else if matches!(self, Self::Undecided(_) | Self::AllowedDeletions) {
             format!("{UNDECIDED} {remark}")
         } else {
             remark

@@ -38,6 +38,18 @@ pub(super) struct Comparison {
     /// Whether the backup is of another life, which the state of the stream alone does not show.
     pub(super) is_void: bool,
     pub(super) omissions: BTreeSet<Omission>,
+    /// The messages that one of those concerns.
+    stake: Option<(Omission, String)>,
+}
+
+impl Comparison {
+    /// Names the stream in the remark about an omission.
+    pub(super) fn label_for(&self, omission: Omission) -> String {
+        match &self.stake {
+            Some((own, stake)) if *own == omission => format!("{} ({stake})", self.stream),
+            Some(_) | None => self.stream.clone(),
+        }
+    }
 }
 
 impl<'a> Pair<'a> {

@@ -195,3 +195,41 @@ async def edited_backup_says_so_and_proves_no_deletion(path: Path) -> None:
         for command in ("info", "verify"):
             await servers.expect(0, f"{command} edited", "edited this", "orders.eu")
         await servers.expect(0, "salvage whole edited --out saved", "10 messages")
+
+
+async def new_or_slashed_limit_is_reported_while_it_is_in_force(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop, place = await start(servers), Place(servers, is_repository=False)
+        limits = {"TUNED": 40, "SLASHED": 1000, "NEW": -1}
+        for stream, limit in limits.items():
+            await shop.create(stream, max_msgs=limit)
+            await shop.publish(stream, 20)
+        await place.back_up()
+
+        triage = f"triage {place.options}"
+        await update(shop, "TUNED", max_msgs=5)
+        await servers.expect(0, triage, "TUNED (15 in its backup of", "--keep-newer")
+        for stream in ("SLASHED", "NEW"):
+            await update(shop, stream, max_msgs=5)
+        await servers.expect(
+            11,
+            triage,
+            "shop/NEW: it differs",
+            "shop/SLASHED: it differs",
+            "it lacks 15 messages",
+        )
+
+
+async def purge_before_a_later_backup_names_the_earlier_one(path: Path) -> None:
+    for is_repository in (False, True):
+        async with Servers(path / str(is_repository), accounts=("shop",)) as servers:
+            shop, place = await start(servers), Place(servers, is_repository)
+            await shop.create("ORDERS")
+            await shop.publish("ORDERS", 16)
+            await place.back_up()
+            await shop.api("STREAM.PURGE.ORDERS")
+            await shop.publish("ORDERS", 2)
+            await place.back_up()
+            result = await servers.run(f"lifeboat triage {place.options}")
+            result.expect(11, "16 messages")
+            assert "two histories" not in result.stdout, result

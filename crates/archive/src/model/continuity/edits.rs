@@ -7,11 +7,14 @@ use super::sighting::{EarlierLimits, Sighting};
 use crate::model::Retention;
 use crate::model::config::RetentionPolicy;
 
+/// An edit that divides a limit by more than this looks like a wrong unit, such as seconds for minutes.
+const MAX_TUNING: u64 = 50;
+
 /// The limits that explain the most removals.
 pub(super) struct TightestLimits {
     /// What these leave unexplained is lost, whatever the edit was. It is empty if the limits can have been anything.
     pub(super) possible: Vec<Retention>,
-    /// The same, unless the edit has lifted a kind of limit, or was undone again. What these leave unexplained is suspect.
+    /// The same, unless the edit has added, lifted or slashed a limit, or was undone again. What these leave unexplained is suspect.
     pub(super) likely: Vec<Retention>,
 }
 
@@ -20,10 +23,10 @@ impl TightestLimits {
         let now = &later.rules.limits;
         match &earlier.limits {
             EarlierLimits::Known(limits) => {
-                let both = with_policies(&tighter(limits, now), [limits.policy, now.policy]);
+                let policies = [limits.policy, now.policy];
                 Self {
-                    possible: both.clone(),
-                    likely: both,
+                    possible: with_policies(&tighter(limits, now), policies),
+                    likely: with_policies(&tuned(limits, now), policies),
                 }
             }
             EarlierLimits::Digest => {
@@ -77,6 +80,22 @@ fn of_same_kinds(limits: &Retention, other: &Retention) -> Retention {
         per_subject: other.per_subject.and(limits.per_subject),
         bytes: other.bytes.and(limits.bytes),
         age_ns: other.age_ns.and(limits.age_ns),
+    }
+}
+
+/// Like [`tighter`], without the limits that are new or far lower than before.
+fn tuned(earlier: &Retention, now: &Retention) -> Retention {
+    let least = |earlier: Option<u64>, now: Option<u64>| {
+        let earlier = earlier?;
+        let tuned = now.filter(|now| now.saturating_mul(MAX_TUNING) >= earlier);
+        Some(tuned.map_or(earlier, |now| now.min(earlier)))
+    };
+    Retention {
+        policy: now.policy,
+        messages: least(earlier.messages, now.messages),
+        per_subject: least(earlier.per_subject, now.per_subject),
+        bytes: least(earlier.bytes, now.bytes),
+        age_ns: least(earlier.age_ns, now.age_ns),
     }
 }
 

@@ -33,7 +33,7 @@ pub enum Doubt {
     RecreatedQueue,
     /// The oldest jobs are gone without deliveries, as after a partial purge, or after work and the reset of a consumer.
     ResetConsumer,
-    /// The limits were edited, and no known ones remove the messages.
+    /// The limits were edited, and at most a new or a far lower one removes the messages.
     EditOrPurge,
     /// A full queue has evicted jobs that its consumer has not received, unless that was reset.
     EvictedJobs,

@@ -138,7 +138,7 @@ impl Pair<'_> {
         }
         let what = if let messages @ 1.. = ledger.count(Doubt::EditOrPurge) {
             format!(
-                "it lacks {} that its current limits do not remove; a purge or an earlier limit has removed them",
+                "it lacks {} that a purge or an edit of its limits has removed (a repair needs limits that have room for them)",
                 count(messages, "message")
             )
         } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {

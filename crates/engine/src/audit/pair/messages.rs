@@ -6,7 +6,7 @@ use crate::audit::absence::Absence;
 use crate::audit::coverage::contradicts;
 use crate::audit::facts::StreamFacts;
 use crate::audit::finding::Severity;
-use crate::audit::omission::Omission;
+use crate::audit::omission::{IN_BACKUP, Omission};
 use crate::audit::reader::Reader;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
@@ -62,6 +62,19 @@ impl Outcome<'_> {
         loss.filter(|_| lacks_jobs && !self.is_recreated)
     }
 
+    /// Says how many messages an unusual doubt concerns, and which backup has them.
+    fn describe_stake(&self, omission: Omission) -> Option<String> {
+        let Omission::Undecided(doubt) = omission else {
+            return None;
+        };
+        let messages = self.verdict.ledger.count(doubt);
+        let backup = self.pair.backup;
+        (messages > 0 && !doubt.is_routine()).then(|| {
+            let (time, path) = (backup.taken_at_text(), backup.path.display());
+            format!("{messages} {IN_BACKUP} {time} at {path}")
+        })
+    }
+
     fn omissions(&self) -> impl Iterator<Item = Omission> {
         let doubts = &self.verdict.ledger.undecided;
         let of_relation = match self.verdict.relation {
@@ -115,9 +128,14 @@ impl<'a> Pair<'a> {
         }
         if result.absences.is_empty() {
             let recent = outcomes.iter().take(1 + MAX_EARLIER_READS);
-            result
-                .omissions
-                .extend(recent.flat_map(Outcome::omissions).min());
+            let omissions = recent
+                .flat_map(|outcome| outcome.omissions().map(move |omission| (omission, outcome)));
+            if let Some((omission, outcome)) = omissions.min_by_key(|(omission, _)| *omission) {
+                result.omissions.insert(omission);
+                result.stake = outcome
+                    .describe_stake(omission)
+                    .map(|stake| (omission, stake));
+            }
         }
         if self.content.allows_deletions {
             result
