@@ -47,7 +47,7 @@ impl RestoreJob<'_> {
         source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
     ) -> Result<Comparison> {
-        Box::pin(self.rewind_feed()).await;
+        Box::pin(self.rewind_feeds()).await;
         let mut failure = match self.upload_as_planned(source, guard).await {
             Err(failure) if lacks_room(&failure) => failure,
             result => return result,
