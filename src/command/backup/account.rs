@@ -1,5 +1,6 @@
 //! `backup account`: backs up every stream of an account to its own directory.
 
+use super::round_output::report_warnings;
 use super::{points, stream};
 use crate::cli::BackupAccount;
 use crate::command::interrupt::supervise;
@@ -54,6 +55,8 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
         || BACKUP_ACCOUNT.add_to(with_notes(account_backup_json(&summary), &notes)),
         || account_backup_text(&summary),
     )?;
+    let streams: Vec<_> = summary.record.streams.keys().collect();
+    report_warnings(&account.names.describe_unmatched(&streams));
     if summary.record.streams.is_empty() {
         ui::status("note: the account has no streams");
     }

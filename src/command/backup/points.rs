@@ -117,6 +117,7 @@ async fn require_match(connection: &Connection, account: &AccountOptions) -> Res
         return Ok(());
     };
     if all.iter().any(|name| account.names.matches(name)) {
+        report_warnings(&account.names.describe_unmatched(&all));
         return Ok(());
     }
     let text = format!(

@@ -41,6 +41,23 @@ impl NameFilter {
         )
     }
 
+    /// Describes each pattern of `include` that matches none of an account's streams.
+    #[doc(hidden)]
+    pub fn describe_unmatched<S: AsRef<str>>(&self, names: &[S]) -> Vec<String> {
+        let matches = |pattern: &Pattern| names.iter().any(|name| pattern.matches(name.as_ref()));
+        let unmatched = self.include.iter().filter(|pattern| !matches(pattern));
+        let describe = |pattern: &Pattern| {
+            // Users know a bucket by its own name.
+            let mut buckets = ["KV_", "OBJ_"]
+                .iter()
+                .map(|prefix| format!("{prefix}{pattern}"));
+            let bucket = buckets.find(|bucket| names.iter().any(|name| name.as_ref() == bucket));
+            let suggestion = did_you_mean(bucket.as_deref().unwrap_or(pattern.as_str()), names);
+            format!("`{pattern}` matches nothing{suggestion}")
+        };
+        unmatched.map(describe).collect()
+    }
+
     /// Whether the filter has patterns, and so may exclude streams.
     pub fn has_patterns(&self) -> bool {
         !self.include.is_empty() || !self.exclude.is_empty()
