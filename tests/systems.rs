@@ -584,6 +584,29 @@ cases! {
     #[ignore = "slow"]
     step_that_drops_newer_messages_and_a_consumer_is_counted,
     republication_that_stores_nothing_accepts_no_loss,
+    #[ignore = "slow"]
+    step_that_restores_an_older_backup_is_counted,
+    #[ignore = "slow"]
+    recovery_prints_its_tally_as_json,
+}
+
+cases! {
+    counted:
+    restore_names_the_tail_that_a_mirror_has,
+    republication_counts_its_selection_and_the_repeats,
+    jobs_that_a_worker_finishes_at_once_are_not_missing,
+    #[ignore = "slow"]
+    restored_copy_is_compared_with_its_upstream,
+    salvage_names_the_disk_that_a_preference_leaves_out,
+    misspelled_pattern_of_a_backup_is_named,
+}
+
+cases! {
+    unchecked:
+    missing_streams_return_without_snapshots_and_updates,
+    #[ignore = "slow"]
+    replicated_streams_return_without_snapshots_and_updates,
+    interest_stream_with_two_consumers_needs_updates,
 }
 
 cases! {
@@ -599,4 +622,6 @@ cases! {
     restored_mirror_gets_what_its_durable_consumer_has_passed,
     salvaged_jobs_ignore_the_acknowledgements_of_another_history,
     edited_backup_says_so_and_proves_no_deletion,
+    new_or_slashed_limit_is_reported_while_it_is_in_force,
+    purge_before_a_later_backup_names_the_earlier_one,
 }

@@ -7,7 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
-use super::repair::{RestoreConsumer, RestoreValues};
+use super::repair::{RestoreConsumer, RestoreValues, TallyArgs};
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
@@ -275,6 +275,8 @@ pub(crate) struct RestoreArgs {
     /// consumers do not repeat finished work, unless they were created again too. What does not fit is left out, with exit code 12.
     #[arg(long)]
     pub keep_newer: bool,
+    #[command(flatten)]
+    pub tally: TallyArgs,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]
     #[arg(long, value_name = "DIR")]
     pub keep_old: Option<PathBuf>,
@@ -289,6 +291,12 @@ pub(crate) struct RestoreArgs {
     /// Chunk size, such as 64KiB [default: 512 KiB, or half of the server's limit]
     #[arg(long, value_name = "SIZE", value_parser = chunk_size)]
     pub chunk_size: Option<usize>,
+}
+
+impl RestoreArgs {
+    pub(crate) fn ends_with_tally(&self) -> bool {
+        self.keep_newer && !self.tally.no_tally
+    }
 }
 
 /// Parses a chunk size within the limits of servers (`jetstream_api.go`).

@@ -99,6 +99,8 @@ pub(crate) struct Republish {
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
+    pub tally: TallyArgs,
+    #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
     pub selection: MessageSelection,
@@ -106,4 +108,13 @@ pub(crate) struct Republish {
     pub source: FromRepo,
     #[command(flatten)]
     pub connect: Connect,
+}
+
+pub(crate) const NO_TALLY_VARIABLE: &str = "LIFEBOAT_NO_TALLY";
+
+#[derive(Debug, Args)]
+pub(crate) struct TallyArgs {
+    /// Do not end a repair by counting what is still missing, which takes a snapshot of the stream
+    #[arg(long, env = NO_TALLY_VARIABLE, value_parser = clap::builder::FalseyValueParser::new())]
+    pub no_tally: bool,
 }

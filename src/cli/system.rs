@@ -60,8 +60,9 @@ pub(crate) struct Triage {
     /// Carry out the plan, and plan again until the system is healthy
     ///
     /// It asks before each destructive step, and waits where you have to start a server. Without a terminal, it stops there. It
-    /// writes to the current directory. After an interruption, the same command continues.
-    #[arg(long, conflicts_with = "json")]
+    /// writes to the current directory. After an interruption, the same command continues. It ends by counting what has come back
+    /// and what is still missing.
+    #[arg(long)]
     pub apply: bool,
     /// Server that will never return with its disk, by name or peer id; can be repeated
     #[arg(long, value_name = "NODE", value_delimiter = ',')]

@@ -26,6 +26,7 @@ mod saved;
 mod selection;
 mod servers;
 mod system_connect;
+mod tally;
 mod target;
 mod triage;
 

@@ -155,6 +155,15 @@ impl Source {
         std::path::absolute(format!("lifeboat-replaced-{now}")).ok()
     }
 
+    /// Names a directory for the user. That of an exported point is about to be removed.
+    pub(super) fn lasting_name(&self, directory: &Path) -> PathBuf {
+        let scratch = self.scratch.as_ref();
+        if scratch.is_some_and(|scratch| directory.starts_with(scratch.path())) {
+            return PathBuf::from("the restore point");
+        }
+        directory.to_owned()
+    }
+
     /// Returns the exit code of a command that has used this backup.
     pub(super) fn exit(&self, exit: Exit) -> Exit {
         let is_damaged = (self.exported.as_ref()).is_some_and(|one| !one.export.damaged.is_empty());

@@ -2,14 +2,18 @@
 
 use std::path::Path;
 
+use serde_json::json;
+
 use super::beside::Alternative;
 use super::output::{print_result, report_missing, report_notes, start_output};
-use super::repo_source::Source;
-use super::{Outcome, connect, selection};
+use super::repo_source::{Source, work_directory};
+use super::tally::{Repairs, exit_of_tally};
+use super::{Outcome, connect, selection, worst_exit};
 use crate::cli::{Connect, FromRepo, Republish};
+use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{republish_lacks, republish_notes, republish_text};
 use crate::ui::TransferProgress;
-use lifeboat_engine::backup::{RepublishOptions, republish};
+use lifeboat_engine::backup::{Republication, RepublishOptions, republish};
 
 /// What `republish` has in common with the restores of keys and objects.
 pub(super) struct Repair<'a> {
@@ -18,6 +22,7 @@ pub(super) struct Repair<'a> {
     pub(super) connect: &'a Connect,
     pub(super) as_json: bool,
     pub(super) can_draw: bool,
+    pub(super) ends_with_tally: bool,
 }
 
 pub(super) async fn run(arguments: Republish) -> Outcome {
@@ -33,6 +38,7 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
         connect: &arguments.connect,
         as_json: arguments.output.json,
         can_draw,
+        ends_with_tally: !arguments.tally.no_tally && !arguments.dry_run,
     };
     repair.run(options).await
 }
@@ -44,6 +50,7 @@ impl Repair<'_> {
         source.announce(false)?;
         options.keep_old = source.keep_old(options.keep_old.as_deref());
 
+        let repairs = Repairs::begin(&source);
         let progress = TransferProgress::new(self.can_draw);
         let summary = republish(&connection, &source.path, &options, &progress).await;
         progress.clear();
@@ -54,12 +61,25 @@ impl Repair<'_> {
             directory: &source.path,
         };
         let summary = summary.inspect_err(|error| alternative.report_if_refused(error))?;
+
+        let mut rows = Vec::new();
+        if self.ends_with_tally {
+            let republication = Republication {
+                selection: &options.filter,
+                published: summary.published,
+            };
+            let scratch = work_directory(self.from.work_dir.as_deref());
+            let counter = repairs.in_account(&connection);
+            let counting = counter.count_republication(&summary.stream, republication, &scratch);
+            rows.push(counting.await);
+        }
         print_result(
             self.as_json,
-            || &summary,
-            || republish_text(&summary, &options),
+            || with_tally_json(json!(summary), &rows),
+            || with_tally_text(republish_text(&summary, &options), &rows),
         )?;
         report_notes(&republish_notes(&summary, &options));
-        Ok(source.exit(report_missing(&republish_lacks(&summary, &options))))
+        let exit = report_missing(&republish_lacks(&summary, &options));
+        Ok(source.exit(worst_exit([exit, exit_of_tally(&rows)])))
     }
 }

@@ -32,6 +32,7 @@ mod saved;
 mod servers;
 mod skipped;
 mod system;
+pub(crate) mod tally;
 mod text;
 mod triage;
 mod writer_status;
@@ -79,7 +80,7 @@ pub(crate) use restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, plan_json,
     plan_text, restore_json, restore_text,
 };
-pub(crate) use salvage::salvage_text;
+pub(crate) use salvage::{salvage_rows, salvage_text};
 pub(crate) use saved::{
     account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
 };

@@ -1,39 +1,25 @@
 //! Formats the end of a recovery: what came back, what is still missing, and what no source shows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
+use super::tally::{TallyRow, tally_json, with_tally_text};
 use super::triage::brief_triage_text;
-use lifeboat_archive::model::{count, parse_time_ns};
+use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::time_text;
-use lifeboat_engine::backup::{Lack, SourceKind, Tally};
-use lifeboat_engine::triage::recovery::{Count, Recovery, Remedy, StreamRecord, remedy_for};
+use lifeboat_engine::triage::recovery::{Recovery, Remedy, StreamRecord, remedy_for};
 use lifeboat_engine::triage::{StreamTriage, Triage};
 
 const NANOSECONDS: i64 = 1_000_000_000;
 
-/// A stream that was counted.
-struct Row<'a> {
-    stream: &'a StreamTriage,
-    record: &'a StreamRecord,
-    count: &'a Count,
-}
-
 pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Duration) -> String {
-    let mut lines = vec![brief_triage_text(healthy)];
-    lines.extend((!recovery.counts.is_empty()).then(|| counts_text(recovery)));
-    let mut sentences = BTreeMap::<Remark, Vec<&str>>::new();
-    for (label, record) in &recovery.journal.streams {
-        let exists = (healthy.streams.iter()).any(|stream| stream.label() == *label);
-        for remark in Remark::about(record, exists, recovery.counts.contains_key(label)) {
-            sentences.entry(remark).or_default().push(label);
-        }
-    }
-    lines.extend(
-        sentences
-            .iter()
-            .map(|(remark, labels)| remark.describe(&labels.join(", "))),
-    );
+    let mut lines = vec![with_tally_text(
+        brief_triage_text(healthy),
+        &rows_of(recovery),
+    )];
+    lines.extend(remarks_of(recovery, healthy));
 
     let elapsed = humantime::format_duration(Duration::from_secs(elapsed.as_secs()));
     lines.push(format!("The recovery took {elapsed}."));
@@ -45,124 +31,50 @@ pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Dura
     lines.join("\n")
 }
 
-/// Formats the table of the counted streams, and what explains their other messages.
-pub(crate) fn counts_text(recovery: &Recovery) -> String {
+/// `error` says why the recovery is not finished.
+pub(crate) fn recovery_json(
+    recovery: &Recovery,
+    error: Option<String>,
+    elapsed: Duration,
+) -> Value {
+    let healthy = recovery.triage.as_ref().filter(|_| error.is_none());
+    json!({
+        "recovered": error.is_none(),
+        "error": error,
+        "tally": tally_json(&rows_of(recovery)),
+        "notes": healthy.map(|healthy| remarks_of(recovery, healthy)).unwrap_or_default(),
+        "seconds": elapsed.as_secs(),
+        "triage": recovery.triage,
+    })
+}
+
+/// Returns the streams of the last tally.
+pub(crate) fn rows_of(recovery: &Recovery) -> Vec<TallyRow> {
     let streams = recovery.triage.iter().flat_map(|triage| &triage.streams);
-    let rows: Vec<_> = streams
-        .filter_map(|stream| {
-            Some(Row {
-                stream,
-                record: recovery.journal.streams.get(&stream.label())?,
-                count: recovery.counts.get(&stream.label())?,
-            })
-        })
-        .collect();
-    let mut cells = vec![["stream", "came back", "kept", "still missing"].map(str::to_owned)];
-    cells.extend(rows.iter().flat_map(Row::cells));
-
-    let width = |column: usize| cells.iter().map(|row| row[column].chars().count()).max();
-    let [names, returned, kept] = [0, 1, 2].map(|column| width(column).unwrap_or(0));
-    let table = cells.iter().map(|[name, came_back, other, missing]| {
-        format!("{name:names$}  {came_back:>returned$}  {other:>kept$}  {missing}")
+    let rows = streams.filter_map(|stream| {
+        let label = stream.label();
+        let record = recovery.journal.streams.get(&label)?;
+        let count = recovery.counts.get(&label)?.clone();
+        Some(TallyRow::new(label, count, |lack| {
+            remedy_for(stream, record, lack)?.command
+        }))
     });
-    let notes = rows.iter().flat_map(Row::notes);
-    table.chain(notes).collect::<Vec<_>>().join("\n")
+    rows.collect()
 }
 
-impl Row<'_> {
-    /// Each place with missing messages has a line.
-    fn cells(&self) -> Vec<[String; 4]> {
-        let (figures, missing) = match self.count {
-            Count::Taken(tally) => (
-                [tally.came_back, tally.kept].map(|figure| figure.to_string()),
-                self.describe_missing(tally),
-            ),
-            Count::NoLogin if self.record.is_incomplete => {
-                unknown("a step was incomplete, and a count needs a --context for its account")
-            }
-            Count::NoLogin => unknown("a count needs a --context for its account"),
-            Count::Failed(reason) => unknown(reason),
-        };
-        let [came_back, kept] = figures;
-        let mut start = [self.stream.label(), came_back, kept];
-        let lines = missing.into_iter().map(|text| {
-            let [name, came_back, kept] = std::mem::take(&mut start);
-            [name, came_back, kept, text]
-        });
-        lines.collect()
-    }
-
-    fn describe_missing(&self, tally: &Tally) -> Vec<String> {
-        let mut texts: Vec<_> = tally
-            .lacks
-            .iter()
-            .map(|lack| self.describe_lack(lack))
-            .collect();
-        let consumers = tally.lost_consumers.iter();
-        texts.extend(
-            consumers.map(|name| format!("consumer {name}, which the replaced stream had")),
-        );
-        let unread = tally.unread.iter();
-        texts.extend(
-            unread.map(|source| format!("unknown, because a source can't be read: {source}")),
-        );
-        if texts.is_empty() {
-            texts.push(String::from("none that a backup or disk has"));
+fn remarks_of(recovery: &Recovery, healthy: &Triage) -> Vec<String> {
+    let existing: BTreeSet<_> = healthy.streams.iter().map(StreamTriage::label).collect();
+    let mut remarks = BTreeMap::<Remark, Vec<&str>>::new();
+    for (label, record) in &recovery.journal.streams {
+        let is_counted = recovery.counts.contains_key(label);
+        for remark in Remark::about(record, existing.contains(label), is_counted) {
+            remarks.entry(remark).or_default().push(label);
         }
-        texts
     }
-
-    fn describe_lack(&self, lack: &Lack) -> String {
-        let amount = match lack.undecided {
-            0 => lack.missing.to_string(),
-            undecided => format!("{} to {}", lack.missing, lack.missing + undecided),
-        };
-        let directory = lack.directory.display();
-        let place = match &lack.kind {
-            SourceKind::Mirror(name) => format!("{name} has, saved in {directory}"),
-            SourceKind::Replaced | SourceKind::Backup | SourceKind::Salvage => {
-                format!("{directory} has")
-            }
-        };
-        let remedy = remedy_for(self.stream, self.record, lack).and_then(|step| step.command);
-        let command = remedy.map(|command| format!(": {command}"));
-        format!("{amount}, which {place}{}", command.unwrap_or_default())
-    }
-
-    fn notes(&self) -> Vec<String> {
-        let Count::Taken(tally) = self.count else {
-            return Vec::new();
-        };
-        let label = self.stream.label();
-        let reasons = [
-            (tally.finished, "finished"),
-            (tally.expired, "expired"),
-            (tally.replaced, "replaced by newer ones"),
-        ];
-        let reasons: Vec<_> = reasons
-            .iter()
-            .filter(|(messages, _)| *messages > 0)
-            .map(|(messages, reason)| format!("{} {reason}", count(*messages, "message")))
-            .collect();
-        let mut notes = Vec::new();
-        if !reasons.is_empty() {
-            notes.push(format!("Not missing from {label}: {}.", reasons.join(", ")));
-        }
-        if !tally.changed_settings.is_empty() {
-            let settings = tally.changed_settings.join(", ");
-            notes.push(format!(
-                "Settings of {label} that have changed: {settings}."
-            ));
-        }
-        notes
-    }
-}
-
-fn unknown(reason: &str) -> ([String; 2], Vec<String>) {
-    (
-        ["?", "?"].map(str::to_owned),
-        vec![format!("unknown: {reason}")],
-    )
+    let sentences = remarks.iter();
+    sentences
+        .map(|(remark, labels)| remark.describe(&labels.join(", ")))
+        .collect()
 }
 
 /// What the table does not say about a stream. Streams with the same remark share a line.

@@ -180,8 +180,13 @@ pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
         count(messages, "message"),
         summary.elapsed
     );
-    let failed = summary.failed.len() + summary.not_restorable.len();
+    let errors = summary.failed.values();
+    let uncompared = errors
+        .filter(|error| error.is_comparison_incomplete())
+        .count();
+    let failed = summary.failed.len() + summary.not_restorable.len() - uncompared;
     let counts = [
+        (uncompared, "restored and not completely compared"),
         (skipped.len(), "skipped because they exist"),
         (failed, "not restored"),
     ];

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::tally::{TallyRow, tally_text};
 use crate::model::quote_path;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::{SalvageReport, SalvagedStream, SourceSummary};
+use lifeboat_engine::backup::{Count, Lack, SourceKind, Tally};
 
 /// The defects of a source that are shown.
 const SHOWN_DEFECTS: usize = 3;
@@ -22,6 +24,7 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
             .iter()
             .map(|text| format!("not read: {text}")),
     );
+    lines.push(tally_text(&salvage_rows(report)));
     let is_complete = |one: &&SalvagedStream| one.error.is_none() && one.missing.is_empty();
     let complete = report.streams.iter().filter(is_complete).count();
     let streams = count(report.streams.len() as u64, "stream");
@@ -50,6 +53,52 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
         ));
     }
     lines.join("\n")
+}
+
+/// A salvage has compared its sources message by message, so its tally needs no further reading.
+pub(crate) fn salvage_rows(report: &SalvageReport) -> Vec<TallyRow> {
+    let row_of = |stream: &SalvagedStream| {
+        let count = if stream.error.is_some() {
+            Count::Failed(String::from("the stream was not saved"))
+        } else {
+            Count::Taken(Box::new(tally_of(stream)))
+        };
+        TallyRow::new(
+            format!("{}/{}", stream.account, stream.stream),
+            count,
+            |_| None,
+        )
+    };
+    report.streams.iter().map(row_of).collect()
+}
+
+fn tally_of(stream: &SalvagedStream) -> Tally {
+    let lacks = stream.sources.iter().filter_map(|source| {
+        Some(Lack {
+            kind: SourceKind::Salvage,
+            directory: Some(source.path.clone()),
+            missing: source.left_out.len(),
+            undecided: 0,
+            sequences: source.left_out.min()?..=source.left_out.max()?,
+        })
+    });
+    let mut tally = Tally {
+        came_back: stream.messages,
+        replaced: stream.replaced,
+        deleted: stream.deleted,
+        lacks: lacks.collect(),
+        ..Tally::default()
+    };
+    for range in &stream.lost {
+        let first = range.first_sequence;
+        match range.last_sequence {
+            Some(last) => tally.destroyed = tally.destroyed.saturating_add(last - first + 1),
+            None => tally
+                .unread
+                .push(format!("the end of the stream, from sequence {first} on")),
+        }
+    }
+    tally
 }
 
 fn stream_lines(stream: &SalvagedStream, is_dry_run: bool) -> Vec<String> {

@@ -97,13 +97,7 @@ fn reason_of(stream: &StreamTriage) -> String {
 }
 
 fn names_of(streams: &[&StreamTriage]) -> String {
-    let labels = streams
-        .iter()
-        .map(|stream| format!("{}/{}", stream.account, stream.stream));
-    list_names(&Vec::from_iter(labels))
-}
-
-pub(super) fn list_names(names: &[String]) -> String {
+    let names: Vec<_> = streams.iter().map(|stream| stream.label()).collect();
     match names.split_at(names.len().min(MAX_NAMES)) {
         (named, []) => named.join(", "),
         (named, others) => format!("{} and {} more", named.join(", "), others.len()),

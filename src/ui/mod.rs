@@ -45,6 +45,11 @@ pub fn output() -> impl io::Write {
     io::BufWriter::with_capacity(1 << 16, io::stdout().lock())
 }
 
+/// Returns standard error, for the output of another process.
+pub(crate) fn error_output() -> std::process::Stdio {
+    io::stderr().into()
+}
+
 /// Whether standard output is a terminal, where data and progress would mix.
 pub fn output_is_terminal() -> bool {
     io::stdout().is_terminal()

@@ -8,6 +8,7 @@ use crate::command::offline::{read_store_keys, read_stream_config, run_with_prog
 use crate::command::output::{print_result, start_output};
 use crate::exit::Exit;
 use crate::report;
+use crate::report::tally::tally_json;
 use lifeboat_archive::offline::{SalvageOptions, salvage};
 
 pub(crate) async fn run(arguments: Salvage) -> Outcome {
@@ -28,7 +29,7 @@ pub(crate) async fn run(arguments: Salvage) -> Outcome {
     let missing = result.missing();
     print_result(
         arguments.output.json,
-        || json!({ "dry_run": arguments.dry_run, "streams": result.streams, "missing": missing, "skipped": result.skipped, "notes": result.notes }),
+        || json!({ "dry_run": arguments.dry_run, "streams": result.streams, "missing": missing, "skipped": result.skipped, "notes": result.notes, "tally": tally_json(&report::salvage_rows(&result)) }),
         || report::salvage_text(&result, arguments.dry_run),
     )?;
     Ok(if missing.is_empty() {

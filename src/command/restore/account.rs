@@ -4,21 +4,23 @@ use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
 
-use super::permissions::{report_denial, report_permissions};
+use super::permissions::{permissions_to_grant, report_denial, report_permissions};
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
-use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, worst_exit};
+use crate::command::tally::{Repairs, exit_of_tally};
+use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, unless, worst_exit};
 use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
 use crate::exit::Exit;
+use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text,
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_engine::backup::{
-    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists,
+    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists, RestorePlan,
     SurvivingCopies, plan_account_with, plan_lost_streams, restore_account,
 };
 
@@ -55,7 +57,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         plan = planning => plan.inspect_err(|error| report_denial(&connection, error))?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
-    report_permissions(plan.missing_permissions.as_ref());
+    report_permissions(permissions_to_grant(&plan, options.restore.dry_run));
     if options.restore.dry_run {
         return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
     }
@@ -75,16 +77,31 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         ui::status(&format!("warning: {note}"));
     }
     let bars = AccountBars::new(can_draw);
-    let restore = restore_account(&connection, plan, &account, &bars, stop);
+    let (repairs, backups) = (Repairs::begin(&source), plan.backups());
+    let restore = restore_account(&connection, plan, &account, &bars, stop.clone());
     let summary = supervise_restore(&connection, account.stream.if_exists, restore).await;
     bars.clear();
     let summary = summary?;
+
+    let mut rows = Vec::new();
+    if options.restore.ends_with_tally() {
+        let counter = repairs.in_account(&connection);
+        rows = unless(stop, counter.count_account(&summary, &backups).map(Ok)).await?;
+    }
     print_result(
         options.output.json,
-        || source.add_to(RESTORE_ACCOUNT.add_to(account_restore_json(&summary))),
-        || account_restore_text(&summary),
+        || {
+            with_tally_json(
+                source.add_to(RESTORE_ACCOUNT.add_to(account_restore_json(&summary))),
+                &rows,
+            )
+        },
+        || with_tally_text(account_restore_text(&summary), &rows),
     )?;
-    Ok(source.exit(report_summary("", &summary)))
+    Ok(source.exit(worst_exit([
+        report_summary("", &summary),
+        exit_of_tally(&rows),
+    ])))
 }
 
 /// Prints the notes and the failures of a restore, each after a prefix. Returns the exit code.
@@ -99,7 +116,12 @@ pub(super) fn report_summary(prefix: &str, summary: &AccountRestoreSummary) -> E
     }
     let incomplete = report_missing(&missing);
     for (name, error) in summary.not_restorable.iter().chain(&summary.failed) {
-        ui::status(&format!("not restored: {prefix}{name}: {error}"));
+        let label = if error.is_comparison_incomplete() {
+            "not compared"
+        } else {
+            "not restored"
+        };
+        ui::status(&format!("{label}: {prefix}{name}: {error}"));
     }
     let failed = summary.failed.values().map(exit_of_backup);
     let exits = failed.chain([incomplete, exit_of_not_restorable(&summary.not_restorable)]);
@@ -163,10 +185,12 @@ fn dry_run(
 pub(super) fn exit_of_plan(plan: &AccountPlan) -> Exit {
     let is_complete =
         plan.missing.is_empty() && plan.streams().all(|stream| stream.missing.is_empty());
-    let exit = if is_complete {
+    let exit = if !is_complete {
+        Exit::Incomplete
+    } else if plan.streams().all(RestorePlan::can_be_compared) {
         Exit::Done
     } else {
-        Exit::Incomplete
+        Exit::Inconclusive
     };
     worst_exit([exit, exit_of_not_restorable(&plan.not_restorable)])
 }

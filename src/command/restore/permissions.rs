@@ -1,8 +1,17 @@
 //! Prints the permissions that a restore lacks.
 
 use crate::ui;
-use lifeboat_engine::backup::{BackupError, MissingPermissions};
+use lifeboat_engine::backup::{AccountPlan, BackupError, MissingPermissions};
 use lifeboat_engine::jetstream::Connection;
+
+/// A restore that can do without them only says what it has left out.
+pub(super) fn permissions_to_grant(
+    plan: &AccountPlan,
+    is_dry_run: bool,
+) -> Option<&MissingPermissions> {
+    let matters = is_dry_run || !plan.not_restorable.is_empty();
+    plan.missing_permissions.as_ref().filter(|_| matters)
+}
 
 pub(super) fn report_permissions(missing: Option<&MissingPermissions>) {
     if let Some(missing) = missing {

@@ -11,9 +11,11 @@ use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
-use crate::command::{Failure, Outcome, connect, interruption};
+use crate::command::tally::{Repairs, exit_of_tally};
+use crate::command::{Failure, Outcome, connect, interruption, unless, worst_exit};
 use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
 use crate::exit::Exit;
+use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_engine::backup::{
@@ -38,7 +40,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     };
     restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
-    let began = Instant::now();
+    let (began, repairs) = (Instant::now(), Repairs::begin(&source));
     let progress = TransferProgress::new(can_draw && !options.restore.dry_run);
     if !options.restore.dry_run {
         progress.phase("reading", None);
@@ -73,7 +75,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         plan,
         &restore_options,
         &progress,
-        stop,
+        stop.clone(),
     );
     let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
     progress.clear();
@@ -84,12 +86,28 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         }
     })?;
     summary.elapsed = began.elapsed();
+
+    // A bucket with another name has other subjects, so none of its messages would be recognized.
+    let is_bucket = ["KV_", "OBJ_"]
+        .iter()
+        .any(|prefix| summary.stream.starts_with(prefix));
+    let mut rows = Vec::new();
+    if options.restore.ends_with_tally() && (!is_bucket || backup.stream() == summary.stream) {
+        let counter = repairs.in_account(&connection);
+        let counting = counter.count_restore(&summary, &source.path);
+        rows.push(unless(stop, counting.map(Ok)).await?);
+    }
     print_result(
         options.output.json,
-        || source.add_to(RESTORE_STREAM.add_to(restore_json(&summary))),
-        || restore_text(&summary),
+        || {
+            with_tally_json(
+                source.add_to(RESTORE_STREAM.add_to(restore_json(&summary))),
+                &rows,
+            )
+        },
+        || with_tally_text(restore_text(&summary), &rows),
     )?;
-    Ok(report_summary(&summary))
+    Ok(worst_exit([report_summary(&summary), exit_of_tally(&rows)]))
 }
 
 fn report_way_out(
@@ -181,9 +199,11 @@ pub(crate) fn overrides(args: &OverrideArgs) -> Result<Overrides, Failure> {
 fn plan_exit(plan: &RestorePlan) -> Exit {
     if plan.check().is_err() {
         Exit::Refused
-    } else if plan.missing.is_empty() {
+    } else if !plan.missing.is_empty() {
+        Exit::Incomplete
+    } else if plan.can_be_compared() {
         Exit::Done
     } else {
-        Exit::Incomplete
+        Exit::Inconclusive
     }
 }

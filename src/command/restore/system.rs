@@ -1,23 +1,28 @@
 //! `restore system`: restores the JWTs and the streams of all accounts.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
 use futures_util::FutureExt as _;
 use glob::Pattern;
 
 use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
-use super::permissions::report_permissions;
+use super::permissions::{permissions_to_grant, report_permissions};
 use super::stream::{newer_messages_of, restore_options};
 use crate::cli::RestoreSystem;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::Source;
-use crate::command::{Failure, Outcome, interruption, worst_exit};
+use crate::command::tally::{Repairs, exit_of_tally};
+use crate::command::{Failure, Outcome, interruption, unless, worst_exit};
 use crate::exit::Exit;
+use crate::report::tally::{TallyRow, with_tally_json, with_tally_text};
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::offline::SystemFiles;
-use lifeboat_engine::backup::{BackupError, IfExists, MissingPermissions};
+use lifeboat_archive::offline::{SystemFiles, SystemRecord};
+use lifeboat_engine::backup::{BackupError, Count, IfExists, MissingPermissions};
 use lifeboat_engine::system::{
-    SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
+    Logins, SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
     restore_system,
 };
 
@@ -44,7 +49,7 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         record.ignore_lacks_of(|_, account| account.jwt.is_some());
     }
     report_notes(&record.notes);
-    report_permissions(missing_permissions(&plan));
+    report_permissions(missing_permissions(&plan, arguments.restore.dry_run));
     let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
     if arguments.restore.dry_run {
         let json = || source.add_to(system_plan_json(&plan, &record, checked.as_ref().err()));
@@ -57,22 +62,84 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         return Ok(source.exit(worst_exit([expected, report_missing(&record.missing)])));
     }
     let bars = AccountBars::new(can_draw);
+    let repair = SystemRepair::begin(&source, &plan, &record);
     let summary = supervise_restore(
         system.connection(),
         options.stream.if_exists,
-        restore_system(&system, &logins, plan, &options, &bars, stop),
+        restore_system(&system, &logins, plan, &options, &bars, stop.clone()),
     )
     .await;
     bars.clear();
     let summary = summary
         .inspect_err(|_| ui::status("what was restored or pushed so far stays; --resume continues"))
         .map_err(reword)?;
+    let mut rows = Vec::new();
+    if arguments.restore.ends_with_tally() {
+        rows = unless(stop, repair.count(&system, &logins, &summary).map(Ok)).await?;
+    }
     print_result(
         as_json,
-        || source.add_to(system_restore_json(&summary, &record)),
-        || system_restore_text(&summary),
+        || with_tally_json(source.add_to(system_restore_json(&summary, &record)), &rows),
+        || with_tally_text(system_restore_text(&summary), &rows),
     )?;
-    Ok(source.exit(report_accounts(&summary, &record.missing)))
+    let exit = report_accounts(&summary, &record.missing);
+    Ok(source.exit(worst_exit([exit, exit_of_tally(&rows)])))
+}
+
+/// What the tallies need to know of a plan, which the restore consumes.
+struct SystemRepair<'a> {
+    repairs: Repairs<'a>,
+    record: &'a SystemRecord,
+    /// By the names of the account and the stream.
+    backups: BTreeMap<String, BTreeMap<String, PathBuf>>,
+}
+
+impl<'a> SystemRepair<'a> {
+    fn begin(source: &'a Source, plan: &SystemPlan, record: &'a SystemRecord) -> Self {
+        let accounts = plan.accounts().into_iter();
+        Self {
+            repairs: Repairs::begin(source),
+            record,
+            backups: accounts
+                .map(|(name, account)| (name.clone(), account.backups()))
+                .collect(),
+        }
+    }
+
+    async fn count(
+        &self,
+        system: &SystemConnection,
+        logins: &Logins,
+        summary: &SystemRestoreSummary,
+    ) -> Vec<TallyRow> {
+        let mut accounts = self.record.accounts.clone();
+        accounts.retain(|_, account| summary.accounts.contains_key(&account.name));
+        let ids = accounts.keys().cloned().collect();
+        let (connections, _) = logins.open_accounts(system, &ids).await;
+
+        let (mut rows, no_backups) = (Vec::new(), BTreeMap::new());
+        for (id, account) in &accounts {
+            let name = &account.name;
+            let Some(connection) = connections.get(id) else {
+                rows.push(TallyRow::new(
+                    format!("{name}/*"),
+                    Count::Failed(String::from("the login of the account has failed")),
+                    |_| None,
+                ));
+                continue;
+            };
+            let counter = self.repairs.in_account(connection);
+            let backups = self.backups.get(name).unwrap_or(&no_backups);
+            for mut row in counter
+                .count_account(&summary.accounts[name], backups)
+                .await
+            {
+                row.stream = format!("{name}/{}", row.stream);
+                rows.push(row);
+            }
+        }
+        rows
+    }
 }
 
 /// Prints the notes and the failures of a restore, and what its backup lacks. Returns the exit code.
@@ -130,9 +197,9 @@ fn reword(error: BackupError) -> Failure {
 }
 
 /// The users of all accounts need the same permissions.
-fn missing_permissions(plan: &SystemPlan) -> Option<&MissingPermissions> {
+fn missing_permissions(plan: &SystemPlan, is_dry_run: bool) -> Option<&MissingPermissions> {
     let mut accounts = plan.accounts().into_values();
-    accounts.find_map(|account| account.missing_permissions.as_ref())
+    accounts.find_map(|account| permissions_to_grant(account, is_dry_run))
 }
 
 fn expected_exit(plan: &SystemPlan) -> Exit {

@@ -43,6 +43,7 @@ pub(crate) async fn run(arguments: RestoreValues, kind: BucketKind) -> Outcome {
         connect: &arguments.connect,
         as_json: arguments.output.json,
         can_draw,
+        ends_with_tally: false,
     };
     repair.run(options).await
 }

@@ -10,7 +10,8 @@ use super::tasks::Runner;
 use crate::cli::Triage as Arguments;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::report::recovery::{counts_text, recovery_text};
+use crate::report::recovery::{recovery_json, recovery_text, rows_of};
+use crate::report::tally::tally_text;
 use crate::report::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 use crate::ui;
 use lifeboat_engine::triage::recovery::{
@@ -26,16 +27,17 @@ struct Driver<'a> {
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Outcome {
+    let operator = Operator::new(arguments.json);
     let interrupted = JournalFile::read(&arguments)?;
     if let Some(file) = &interrupted {
         let minutes = file.elapsed().as_secs() / 60;
-        ui::print(&format!(
+        operator.tell(&format!(
             "Continuing the recovery in {FILE}, which began {minutes} min ago."
         ))?;
     }
     let mut driver = Driver {
         arguments: &arguments,
-        operator: Operator::new(),
+        operator,
         file: interrupted.unwrap_or_else(|| JournalFile::begin(&arguments)),
         recovery: Recovery::default(),
     };
@@ -43,7 +45,13 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     driver.recovery.is_attended = driver.operator.is_present;
     driver.recovery.given_lost.clone_from(&arguments.lost);
 
-    Box::pin(driver.run()).await.map_err(|failure| {
+    let outcome = Box::pin(driver.run()).await;
+    if arguments.json {
+        let error = outcome.as_ref().err().map(Failure::to_string);
+        let result = recovery_json(&driver.recovery, error, driver.file.elapsed());
+        ui::print(&serde_json::to_string_pretty(&result)?)?;
+    }
+    outcome.map_err(|failure| {
         if !JournalFile::exists() {
             return failure;
         }
@@ -128,9 +136,11 @@ impl Driver<'_> {
     fn show(&self, notice: Notice) -> Result<(), Failure> {
         match notice {
             Notice::Situation => self.print_triage(situation_text)?,
-            Notice::Step(step) => ui::print(&format!("\n{}", step_text(&step)))?,
-            Notice::Counts => ui::print(&format!("\n{}", counts_text(&self.recovery)))?,
-            Notice::NoServer(reason) => ui::print(&format!("\n{reason}."))?,
+            Notice::Step(step) => self.operator.tell(&format!("\n{}", step_text(&step)))?,
+            Notice::Counts => self
+                .operator
+                .tell(&format!("\n{}", tally_text(&rows_of(&self.recovery))))?,
+            Notice::NoServer(reason) => self.operator.tell(&format!("\n{reason}."))?,
             Notice::Waiting(time) => ui::status(&format!(
                 "waiting for the servers, for up to {} s more",
                 time.as_secs()
@@ -142,7 +152,7 @@ impl Driver<'_> {
 
     fn print_triage(&self, format: impl Fn(&Triage) -> String) -> Result<(), Failure> {
         if let Some(triage) = &self.recovery.triage {
-            ui::print(&format!("\n{}", format(triage)))?;
+            self.operator.tell(&format!("\n{}", format(triage)))?;
         }
         Ok(())
     }
@@ -181,7 +191,7 @@ impl Driver<'_> {
         if JournalFile::exists() {
             self.print_triage(|triage| recovery_text(&self.recovery, triage, self.file.elapsed()))?;
         } else if let Some(triage) = &self.recovery.triage {
-            ui::print(&brief_triage_text(triage))?;
+            self.operator.tell(&brief_triage_text(triage))?;
         }
         JournalFile::remove()?;
         Ok(Exit::Done)

@@ -1,7 +1,7 @@
 //! Takes the tallies of a recovery.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use time::OffsetDateTime;
 
@@ -9,11 +9,13 @@ use super::examine::connect;
 use crate::cli::{FromRepo, Triage as Arguments};
 use crate::command::Failure;
 use crate::command::repo_source::Source;
+use crate::command::tally::nanoseconds_of;
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::backup::{SavedStreams, Tally, TallyRequest, tally};
-use lifeboat_engine::jetstream::Connection;
-use lifeboat_engine::triage::recovery::{Count, Counts, Journal, StreamRecord};
+use lifeboat_engine::backup::{
+    AccountTally, Count, SavedSource, SavedStreams, SourceKind, TallyRequest,
+};
+use lifeboat_engine::triage::recovery::{Counts, Journal, StreamRecord};
 use lifeboat_engine::triage::{BackupPlace, StreamTriage};
 
 pub(super) struct Counter<'a> {
@@ -34,7 +36,7 @@ impl<'a> Counter<'a> {
             .filter(|place| place.at.is_none())
             .map(|place| place.location.clone())
             .collect();
-        let began_ns = i64::try_from(began_at.unix_timestamp_nanos()).unwrap_or(0);
+        let began_ns = nanoseconds_of(began_at);
         Self {
             arguments,
             journal,
@@ -49,23 +51,19 @@ impl<'a> Counter<'a> {
             .map(|stream| stream.evidence.account_id.clone())
             .collect();
         let (connections, _) = logins.open_accounts(&system, &accounts).await;
+        let tallies: BTreeMap<_, _> = (connections.iter())
+            .map(|(account, connection)| (account, AccountTally::new(connection)))
+            .collect();
 
-        let mut counts = Counts::new();
+        let (mut counts, untouched) = (Counts::new(), StreamRecord::default());
         for stream in streams {
             let label = stream.label();
-            let record = self
-                .journal
-                .streams
-                .get(&label)
-                .cloned()
-                .unwrap_or_default();
-            let count = match connections.get(&stream.evidence.account_id) {
-                Some(connection) => {
-                    ui::status(&format!("counting {label}"));
-                    let counted = Box::pin(self.count(connection, stream, &record)).await;
-                    counted.map_or_else(|failure| Count::Failed(failure.to_string()), Count::Taken)
-                }
-                None => Count::NoLogin,
+            let record = self.journal.streams.get(&label).unwrap_or(&untouched);
+            let count = if let Some(tallies) = tallies.get(&stream.evidence.account_id) {
+                ui::status(&format!("counting {label}"));
+                Box::pin(self.count(tallies, stream, record)).await?
+            } else {
+                Count::Omitted(describe_missing_login(record))
             };
             counts.insert(label, count);
         }
@@ -74,42 +72,48 @@ impl<'a> Counter<'a> {
 
     async fn count(
         &self,
-        connection: &Connection,
+        tallies: &AccountTally<'_>,
         stream: &StreamTriage,
         record: &StreamRecord,
-    ) -> Result<Tally, Failure> {
-        let (mut sources, mut unread) = (Vec::new(), Vec::new());
-        for place in &record.sources {
+    ) -> Result<Count, Failure> {
+        let (mut backups, mut unread) = (Vec::new(), Vec::new());
+        for place in record.sources.iter().rev() {
             match self.open(place, &stream.stream).await {
-                Ok(source) => sources.push((source, place)),
+                Ok(backup) => backups.push((backup, place)),
                 Err(failure) => unread.push(format!("{}: {failure}", place.label().display())),
             }
         }
-        let backups: Vec<PathBuf> = sources
-            .iter()
-            .map(|(source, _)| source.path.clone())
-            .collect();
+        let place_of = |directory: &Path| {
+            let backup = backups.iter().find(|(backup, _)| backup.path == directory);
+            backup.map(|(_, place)| place.label())
+        };
+        let given = backups.iter().map(|(backup, _)| SavedSource {
+            kind: SourceKind::Backup,
+            directory: backup.path.clone(),
+        });
+        let saved = self.saved.of(&stream.evidence.account_id, &stream.stream);
+        let saved = saved.filter(|saved| place_of(&saved.directory).is_none());
+        let sources: Vec<_> = given.chain(saved).collect();
+
         let request = TallyRequest {
-            account: &stream.evidence.account_id,
             stream: &stream.stream,
-            backups: &backups,
-            saved: &self.saved,
+            sources: &sources,
             beginning: record.beginning(),
             began_ns: self.began_ns,
+            republication: None,
             work_directory: &std::env::current_dir()?,
         };
-        let mut tally = tally(connection, request).await?;
-        tally.unread.extend(unread);
-        // The export of a point is temporary.
-        for lack in &mut tally.lacks {
-            if let Some((_, place)) = sources
-                .iter()
-                .find(|(source, _)| source.path == lack.directory)
-            {
-                lack.directory = place.label();
+        let mut count = tallies.count(request).await;
+        if let Count::Taken(tally) = &mut count {
+            tally.unread.extend(unread);
+            // The export of a point is temporary.
+            for directory in tally.lacks.iter_mut().flat_map(|lack| &mut lack.directory) {
+                if let Some(place) = place_of(directory) {
+                    *directory = place;
+                }
             }
         }
-        Ok(tally)
+        Ok(count)
     }
 
     async fn open(&self, place: &BackupPlace, stream: &str) -> Result<Source, Failure> {
@@ -129,5 +133,14 @@ impl<'a> Counter<'a> {
         );
         from.identity.clone_from(&self.arguments.identity);
         Source::of_stream(Path::new(stream), &from).await
+    }
+}
+
+fn describe_missing_login(record: &StreamRecord) -> String {
+    let reason = "a count needs a --context for its account";
+    if record.is_incomplete {
+        format!("a step was incomplete, and {reason}")
+    } else {
+        reason.to_owned()
     }
 }

@@ -15,15 +15,26 @@ use lifeboat_engine::triage::recovery::Reply;
 
 pub(super) struct Operator {
     pub(super) is_present: bool,
+    /// Whether standard output is reserved for the result.
+    pub(super) wants_json: bool,
     stop: Shared<BoxFuture<'static, ()>>,
 }
 
 impl Operator {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(wants_json: bool) -> Self {
         Self {
+            wants_json,
             is_present: ui::is_interactive(),
             stop: interruption().boxed().shared(),
         }
+    }
+
+    pub(super) fn tell(&self, text: &str) -> Result<(), Failure> {
+        if self.wants_json {
+            ui::status(text);
+            return Ok(());
+        }
+        Ok(ui::print(text)?)
     }
 
     /// Drops the work if the user interrupts the recovery.
@@ -100,7 +111,7 @@ impl Operator {
     pub(super) async fn decide(&self, step: &Step) -> Result<Reply, Failure> {
         let mut keys = Vec::new();
         for (answer, number) in step.answers.iter().zip(1..) {
-            ui::print(&format!("  {number}: {}", answer.text))?;
+            self.tell(&format!("  {number}: {}", answer.text))?;
             keys.push(number.to_string());
         }
         if !self.is_present {

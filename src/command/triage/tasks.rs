@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use super::examine::connect;
 use super::operator::Operator;
-use crate::cli::Triage as Arguments;
+use crate::cli::{NO_TALLY_VARIABLE, Triage as Arguments};
 use crate::command::Failure;
 use crate::exit::Exit;
 use crate::ui;
@@ -43,6 +43,11 @@ impl Runner<'_> {
         self.repeat(async || {
             let mut command = Command::new(std::env::current_exe()?);
             command.args(&invocation.arguments).stdin(Stdio::null());
+            // The recovery ends with its own tally.
+            command.env(NO_TALLY_VARIABLE, "true");
+            if self.operator.wants_json {
+                command.stdout(ui::error_output());
+            }
             for variable in &invocation.unset {
                 command.env_remove(variable);
             }

@@ -95,6 +95,16 @@ pub fn message_digest(message: &Message<'_>) -> [u64; 4] {
     digest.finish()
 }
 
+/// Computes a short digest of the subject and the payload, which a message keeps when it is published again.
+#[doc(hidden)]
+pub fn content_digest(message: &Message<'_>) -> u64 {
+    let mut hasher = HighwayHasher::new(Key::default());
+    hasher.append(&(message.subject.len() as u64).to_le_bytes());
+    hasher.append(message.subject);
+    hasher.append(message.payload);
+    hasher.finalize64()
+}
+
 /// A digest over a series of messages and their order. It detects accidental differences between two streams. It
 /// is not cryptographic: the SHA-256 of the file protects against manipulation.
 pub(super) struct MessageDigest(HighwayHasher);

@@ -49,7 +49,7 @@ pub use backup_files::{BackupFiles, Metadata};
 pub use consumers::{SaveReason, SavedConsumer};
 pub use convert::convert;
 pub use convert_account::{AccountConversion, convert_account};
-pub use digest::{DigestWriter, message_digest, sha256};
+pub use digest::{DigestWriter, content_digest, message_digest, sha256};
 pub use durability::{PARTIAL_PREFIX, is_scratch};
 pub use error::{OfflineError, Result};
 pub use extract::{ExtractOptions, ExtractSummary, extract};

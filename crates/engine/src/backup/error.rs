@@ -300,7 +300,8 @@ impl BackupError {
     }
 
     /// Whether a restored stream may be complete, although its comparison did not finish.
-    pub(super) fn is_comparison_incomplete(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_comparison_incomplete(&self) -> bool {
         matches!(self, Self::ComparisonIncomplete { .. })
     }
 

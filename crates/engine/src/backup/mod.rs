@@ -102,4 +102,7 @@ pub use stream_backup::StreamBackup;
 pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
 pub use summary::{BackupSummary, RestoreSummary};
 #[doc(hidden)]
-pub use tally::{Beginning, Lack, SavedStreams, SourceKind, Tally, TallyRequest, tally};
+pub use tally::{
+    AccountTally, Beginning, Count, Lack, Republication, SavedSource, SavedStreams, SourceKind,
+    Tally, TallyRequest,
+};

@@ -80,7 +80,12 @@ impl Connection {
     pub async fn list_streams(&self, is_selected: impl Fn(&str) -> bool) -> Result<StreamListing> {
         let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
         if self.fits_list(None, None).await {
-            Pages { items, missing } = self.read_stream_list().await?;
+            match self.read_stream_list().await {
+                Ok(pages) => Pages { items, missing } = pages,
+                // The names and a request for each stream say the same.
+                Err(super::RequestError::PublishDenied(_)) => {}
+                Err(error) => return Err(error),
+            }
         }
         let mut listing = StreamListing::default();
         let mut offline = Vec::new();

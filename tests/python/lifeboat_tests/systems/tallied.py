@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import json
 import os
 import random
 import re
@@ -221,3 +222,61 @@ async def republication_that_stores_nothing_accepts_no_loss(path: Path) -> None:
         await servers.expect(11, f"triage --backups b {servers.logins()}")
         await answer(servers, 0, "1", "y", "1", "y")
         assert await shop.read("ORDERS") == payloads
+
+
+async def step_that_restores_an_older_backup_is_counted(path: Path) -> None:
+    """The queue gets an older backup after its restore."""
+
+    async def restore_older(question: str) -> None:
+        if "missing from shop/SECOND" in question:
+            restore = "restore stream old --if-exists replace --context shop"
+            await servers.expect(0, f"{restore} --keep-old elsewhere")
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start(servers)
+        await shop.create("SECOND")
+        await shop.publish("SECOND", 20)
+        await shop.create("FIRST", retention="workqueue")
+        await add_worker(shop, "FIRST")
+        await shop.publish("FIRST", 5)
+        await servers.expect(0, "backup stream FIRST old --context shop")
+        await shop.publish("FIRST", 15)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        for stream in ("FIRST", "SECOND"):
+            await shop.api(f"STREAM.PURGE.{stream}")
+            await shop.publish(stream, 3)
+
+        with terminal(servers, f"{APPLY} {servers.logins()}") as session:
+            while question := await session.next_question():
+                await restore_older(question)
+                session.answer(reply_without_remedy(question))
+            assert await session.exit_code() not in (0, 1), session.output
+            assert "Accepted" not in session.output, session.output
+
+
+def reply_without_remedy(question: str) -> str:
+    if "still missing from" in question:
+        return "n"
+    return "1" if "Choose a number" in question else "y"
+
+
+async def recovery_prints_its_tally_as_json(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        await shop.publish("ORDERS", 20)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        await shop.api("STREAM.PURGE.ORDERS")
+        await shop.publish("ORDERS", 1)
+
+        command = f"{APPLY} {servers.logins()} --json"
+        undecided = (await servers.run(command)).expect(11).json
+        assert (undecided["recovered"], undecided["tally"]) == (False, []), undecided
+        with terminal(servers, f"sh -c '{command} >result.json'") as session:
+            while question := await session.next_question():
+                session.answer(reply_without_remedy(question))
+            assert await session.exit_code() == 0, session.output
+        result = json.loads((path / "result.json").read_text())
+        [row] = result["tally"]
+        assert result["recovered"], result
+        assert (row["stream"], row["came_back"]) == ("shop/ORDERS", 20), row

@@ -4,7 +4,7 @@
 //! had removed, or if one stream was created after all messages of the other and shares none. With `--prefer`, the
 //! other source counts up to their last common message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::merge::{Part, merge};
 use super::report::Fork;
@@ -26,6 +26,8 @@ pub(super) struct Agreement {
     pub(super) fork: Option<Fork>,
     /// The forks that they decide, in sentences.
     pub(super) notes: Vec<String>,
+    /// The numbers of the sources that have lost such a fork.
+    pub(super) losers: BTreeSet<usize>,
     /// The messages of which the sources have different lengths of the subject, and nothing shows the right one.
     pub(super) ambiguous: Sequences,
 }
@@ -114,6 +116,7 @@ fn decide(surveys: &mut [Survey], forks: BTreeMap<Pair, Fork>) -> Agreement {
         } else {
             one
         };
+        agreement.losers.insert(loser);
         ends[loser] = fork.last_common_sequence;
         surveys[loser].cut_after(fork.last_common_sequence);
         let path = surveys[loser].source.path.display();

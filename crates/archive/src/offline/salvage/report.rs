@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use crate::Sequences;
 use crate::model::count;
 
 /// What was saved, and what is lost.
@@ -60,6 +61,10 @@ pub struct SalvagedStream {
     pub lost: Vec<LostRange>,
     /// Number of messages that are left out because another source proves their deletion.
     pub deleted: u64,
+    /// Number of messages that are left out because newer ones or the limits have removed them.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub replaced: u64,
     /// Number of saved messages that may have been deleted.
     pub possibly_revived: u64,
     /// Everything that is missing, in sentences: these sequences, consumers and positions.
@@ -165,4 +170,8 @@ pub struct SourceSummary {
     pub consumers: usize,
     /// Its first defects.
     pub defects: Vec<String>,
+    /// Its messages that are not saved, because a preferred source has another history.
+    #[serde(skip)]
+    #[doc(hidden)]
+    pub left_out: Sequences,
 }

@@ -1,6 +1,7 @@
 //! Salvages one stream: from its sources to its new backup.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use time::OffsetDateTime;
@@ -25,7 +26,9 @@ use super::survey::{Survey, measure_progress};
 use crate::block_archive::MAX_RECORD_BYTES;
 use crate::model::config::StreamConfig;
 use crate::model::{Origin, Retention, count};
-use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta, time_text};
+use crate::{
+    ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, Sequences, StreamMeta, time_text,
+};
 
 /// The lost ranges that get a sentence of their own.
 const DESCRIBED_RANGES: usize = 100;
@@ -46,6 +49,7 @@ pub(super) fn salvage_stream(
         surveys.push(survey(source, on_read)?);
     }
     report.sources = surveys.iter().map(Survey::summary).collect();
+    let offered: Vec<_> = surveys.iter().map(Survey::live).collect();
     let agreement = reconcile(&mut surveys)?;
     if let Some(fork) = agreement.fork {
         report.error = Some(format!("{fork}; choose one with --prefer"));
@@ -84,6 +88,7 @@ pub(super) fn salvage_stream(
     report.notes.append(&mut consumers.notes);
     report.consumers = consumers.all.len();
     add_plan(report, &plan);
+    add_unsaved(report, offered, &surveys, &agreement.losers);
     config.describe(report, plan.evicted);
     add_ends(report, &newest);
     let record = SalvageRecord {
@@ -182,6 +187,24 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
             "up to {messages} may have been deleted; no source proves it"
         ));
     }
+}
+
+/// Accounts for the messages that each source has `offered` before the forks were decided.
+fn add_unsaved(
+    report: &mut SalvagedStream,
+    offered: Vec<Sequences>,
+    surveys: &[Survey],
+    losers: &BTreeSet<usize>,
+) {
+    let mut agreed = Sequences::new();
+    for (number, (offered, survey)) in offered.into_iter().zip(surveys).enumerate() {
+        let live = survey.live();
+        if losers.contains(&number) {
+            report.sources[number].left_out = offered - &live;
+        }
+        agreed |= live;
+    }
+    report.replaced = (agreed.len()).saturating_sub(report.messages + report.deleted);
 }
 
 /// Describes what the sources do not show about the end of the stream, and what the newest one lacked already.

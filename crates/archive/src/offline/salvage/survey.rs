@@ -154,6 +154,7 @@ impl Survey {
                 .take(SHOWN_DEFECTS)
                 .map(ToString::to_string)
                 .collect(),
+            left_out: Sequences::new(),
         }
     }
 }

@@ -73,6 +73,10 @@ impl RestoreJob<'_> {
         let stream = &self.plan.stream;
         let mut comparison = Comparison::default();
         let info = self.wait_until_current(publishers).await?;
+        let waivers = &self.plan.waivers;
+        if waivers.snapshot.is_some() {
+            return Ok(comparison);
+        }
         let silent = silent_followers(&info).join(", ");
         if !silent.is_empty() {
             self.compare_leader().await?;
@@ -84,7 +88,7 @@ impl RestoreJob<'_> {
         let leader = info.leader();
         let is_standalone = leader.is_none();
         let mut remaining: BTreeSet<String> = [leader.unwrap_or_default().to_owned()].into();
-        if self.options.every_replica {
+        if self.options.every_replica && waivers.step_down.is_none() {
             remaining.extend(info.followers().into_iter().map(str::to_owned));
         }
         let max_snapshots = if is_standalone {

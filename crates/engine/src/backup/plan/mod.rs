@@ -36,3 +36,4 @@ pub(super) mod upload_form;
 
 mod upstream_history;
 pub(super) mod upstream_state;
+mod waivers;

@@ -60,6 +60,20 @@ impl AccountPlan {
         self.groups.iter().flatten().map(|planned| &planned.plan)
     }
 
+    /// Returns the directory of the backup of each stream.
+    #[doc(hidden)]
+    pub fn backups(&self) -> BTreeMap<String, PathBuf> {
+        let streams = self.groups.iter().flatten();
+        streams
+            .map(|planned| {
+                (
+                    planned.plan.stream.clone(),
+                    planned.backup.files.path.clone(),
+                )
+            })
+            .collect()
+    }
+
     /// Checks that the restore can start.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::upload_form::UploadPlan;
+use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::{Retention, RetentionPolicy};
@@ -63,6 +64,7 @@ pub struct RestorePlan {
     pub obstacles: Vec<String>,
     /// The subjects that the restore needs, and that its user may not publish to.
     pub(crate) denied_subjects: BTreeSet<String>,
+    pub(crate) waivers: Waivers,
     /// Additional information, in sentences.
     pub notes: Vec<String>,
     /// Whether it or one of its copies can skip or repeat messages.
@@ -165,6 +167,7 @@ impl RestorePlan {
             missing: Vec::new(),
             obstacles: Vec::new(),
             denied_subjects: BTreeSet::new(),
+            waivers: Waivers::default(),
             notes: Vec::new(),
             has_harm: false,
             positions: BTreeMap::new(),

@@ -9,7 +9,7 @@ use crate::jetstream::AccountTotals;
 /// The API level from which servers limit the consumers of a stream if neither it nor its account does (2.15).
 const LIMITS_CONSUMERS_SINCE: u64 = 5;
 /// That limit, unless `default_max_consumers` changes it. No account can read it.
-const DEFAULT_MAX_CONSUMERS: usize = 1000;
+pub(super) const DEFAULT_MAX_CONSUMERS: usize = 1000;
 
 impl RestorePlan {
     /// Lets the stream keep more consumers than the servers admit by default, as it does in an upgrade. A limit of its own

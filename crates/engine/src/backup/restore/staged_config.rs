@@ -38,6 +38,9 @@ pub(super) fn staged_config(
     guard: Option<&SubjectGuard<'_>>,
 ) -> Map<String, Value> {
     let mut config = plan.named_config();
+    if plan.waivers.update {
+        return config;
+    }
     // An interest stream without consumers keeps its retention: servers would remove all of its messages when the
     // retention changes to interest.
     if plan.settings().is_interest() && !plan.consumers.is_empty() {

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::staged_config::{Marker, activate};
 use crate::backup::compare::compare_replicas::{Comparison, Publishers};
-use crate::backup::error::Result;
+use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::restore_plan::Action;
 use crate::backup::plan::upload_form::SizeLimit;
 use crate::backup::reservations::Reservation;
@@ -21,7 +21,11 @@ impl RestoreJob<'_> {
         if matches!(&comparison, Err(error) if !error.is_comparison_incomplete()) {
             return comparison;
         }
-        let misplaced = self.verify_consumers(restored_at).await;
+        let waivers = &self.plan.waivers;
+        let misplaced = match waivers.consumer_info {
+            Some(_) => Ok(Vec::new()),
+            None => self.verify_consumers(restored_at).await,
+        };
         let misplaced = misplaced.map_err(|error| error.during_comparison(stream));
         // A stream is kept if its comparison did not finish, so it has to be usable. But the server would remove
         // messages of an interest stream whose consumers are missing.
@@ -41,10 +45,15 @@ impl RestoreJob<'_> {
             missing_limit = self.activate_with_limit().await?;
         }
         let compared = misplaced.and_then(|misplaced_consumers| {
+            let comparison = comparison?;
+            if let Some(omissions) = waivers.describe() {
+                let reasons = [vec![omissions], misplaced_consumers].concat().join("; ");
+                return Err(BackupError::comparison_incomplete(stream, &reasons));
+            }
             Ok(Comparison {
                 misplaced_consumers,
                 missing_limit,
-                ..comparison?
+                ..comparison
             })
         });
         compared.map_err(|error| match is_usable {

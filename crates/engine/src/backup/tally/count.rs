@@ -2,14 +2,18 @@
 
 use std::path::Path;
 
+use serde_json::Value;
+
 use super::fates::{Fates, Inquest};
 use super::join::{Key, Record, join};
-use super::result::{Beginning, Lack, SourceKind, Tally};
+use super::repeats::{Places, count_repeats, is_lasting};
+use super::request::Beginning;
+use super::result::{Lack, SourceKind, Tally};
 use super::source::Source;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
-use crate::backup::undo::{MessageId, digest};
+use crate::backup::undo::{MAX_MARK_BYTES, MessageId, digest};
 use crate::copies::SourcePosition;
 use lifeboat_archive::model::effects::publisher_id_of;
 use lifeboat_archive::model::stream_differences;
@@ -24,6 +28,10 @@ pub(super) struct Census<'a> {
     pub(super) sources: &'a [Source],
     pub(super) beginning: Beginning,
     pub(super) began_ns: i64,
+    /// The number of messages that the recovery is known to have published.
+    pub(super) published: u64,
+    /// The largest message that the servers accept.
+    pub(super) max_payload: u64,
     pub(super) now_ns: i64,
     pub(super) scratch: &'a Path,
 }
@@ -34,27 +42,34 @@ struct Presence {
     returned: Sequences,
     /// For each source, the messages that neither the snapshot nor an earlier source has.
     absent: Vec<Sequences>,
+    places: Vec<Places>,
 }
 
 impl Census<'_> {
     pub(super) fn count(&self) -> Result<Tally> {
-        let Presence { returned, absent } = self.find_presence()?;
-        let unmatched = self.remove_doubles(&absent)?;
+        let mut presence = self.find_presence()?;
+        self.match_doubles(&mut presence)?;
+        let Presence {
+            returned,
+            absent,
+            places,
+        } = presence;
         let mut tally = Tally {
             came_back: returned.len(),
             kept: self.snapshot.scan.live.len() - returned.len(),
+            repeats: count_repeats(self.snapshot, self.sources, &places)?,
             ..Tally::default()
         };
-        for ((source, absent), unmatched) in self.sources.iter().zip(&absent).zip(unmatched) {
-            tally.replaced += absent.len() - unmatched.len();
+        for (source, absent) in self.sources.iter().zip(absent) {
             let inquest = Inquest {
                 source,
                 snapshot: self.snapshot,
                 before: self.before(),
                 all_sources: self.sources,
+                republished_and_gone: self.published.saturating_sub(returned.len()),
                 now_ns: self.now_ns,
             };
-            tally.add(source, &inquest.explain(unmatched)?);
+            tally.add(source, &inquest.explain(absent)?);
         }
         if let Some(before) = self.before() {
             tally.compare_setup(before, self.snapshot)?;
@@ -74,6 +89,7 @@ impl Census<'_> {
         sides.extend(self.sources.iter().map(Source::content));
         let (mut republished, mut restored) = (Sequences::new(), Sequences::new());
         let mut absent = vec![Sequences::new(); self.sources.len()];
+        let mut places = vec![Places::default(); self.sources.len()];
         let key_of = |side, message: &Message<'_>| {
             let id = MessageId::of(message);
             if side == SNAPSHOT && id.time_ns < message.time_ns && message.time_ns >= self.began_ns
@@ -84,6 +100,7 @@ impl Census<'_> {
         };
         join(&sides, self.scratch, key_of, |records| {
             add_absent(records, &mut absent);
+            add_places(records, &mut places);
             if self.is_restored(records) {
                 let present = records.iter().filter(|record| record.side == SNAPSHOT);
                 restored.extend(present.map(|record| record.sequence));
@@ -92,6 +109,7 @@ impl Census<'_> {
         Ok(Presence {
             returned: restored | republished,
             absent,
+            places,
         })
     }
 
@@ -109,23 +127,65 @@ impl Census<'_> {
         was_lacking && sources.any(|source| self.sources[source].kind != SourceKind::Replaced)
     }
 
-    /// Returns the absent messages without those that the stream has with another time.
-    fn remove_doubles(&self, absent: &[Sequences]) -> Result<Vec<Sequences>> {
+    /// Finds the absent messages that the stream has with another time.
+    fn match_doubles(&self, presence: &mut Presence) -> Result<()> {
+        let absent = presence.absent.clone();
         if absent.iter().all(Sequences::is_empty) {
-            return Ok(absent.to_vec());
+            return Ok(());
         }
         let mut sides = vec![Content::of(self.snapshot)];
-        let sources = self.sources.iter().zip(absent);
+        let sources = self.sources.iter().zip(&absent);
         sides.extend(sources.map(|(source, absent)| source.content().only(absent)));
-        let mut unmatched = absent.to_vec();
-        let key_of = |_, message: &Message<'_>| alias_of(message);
+        let size_limit = self.size_limit()?;
+        let mut unmarked = Sequences::new();
+        let key_of = |side: usize, message: &Message<'_>| {
+            let kind = self.source_at(side).map(|source| &source.kind);
+            alias_of(message, kind).or_else(|| {
+                let key = key_if_unmarkable(message, size_limit)?;
+                if side == SNAPSHOT && message.time_ns >= self.began_ns {
+                    unmarked.insert(message.sequence);
+                }
+                Some(key)
+            })
+        };
+        let mut doubles = Sequences::new();
+        let mut unchanged = Sequences::new();
+        if self.before().is_some() {
+            unchanged = presence.places[0].up_to(u64::MAX);
+        }
         join(&sides, self.scratch, key_of, |records| {
-            let doubles = records.iter().filter(|_| records[0].side == SNAPSHOT);
-            for record in doubles.filter(|record| record.side != SNAPSHOT) {
-                unmatched[record.side - 1].remove(record.sequence);
+            let present = records[0];
+            if present.side != SNAPSHOT {
+                return;
+            }
+            for double in records.iter().filter(|record| record.side != SNAPSHOT) {
+                presence.absent[double.side - 1].remove(double.sequence);
+                doubles.insert(present.sequence);
+            }
+            // A publisher's retry is no merit of the recovery.
+            let is_copied = |record: &Record| {
+                let source = self.source_at(record.side);
+                source.is_some_and(|source| matches!(source.kind, SourceKind::Upstream(_)))
+            };
+            if records.iter().any(is_copied)
+                && self.is_restored(records)
+                && !unchanged.contains(present.sequence)
+            {
+                presence.returned.insert(present.sequence);
             }
         })?;
-        Ok(unmatched)
+        presence.returned |= doubles & unmarked;
+        Ok(())
+    }
+
+    fn source_at(&self, side: usize) -> Option<&Source> {
+        side.checked_sub(1).map(|source| &self.sources[source])
+    }
+
+    fn size_limit(&self) -> Result<u64> {
+        let own = self.snapshot.config()?.get("max_msg_size");
+        let own = own.and_then(Value::as_u64).filter(|limit| *limit > 0);
+        Ok(own.unwrap_or(u64::MAX).min(self.max_payload))
     }
 }
 
@@ -140,11 +200,32 @@ fn add_absent(records: &[Record], absent: &mut [Sequences]) {
     }
 }
 
-/// A publisher's retry has a new time, and so has a message that a stream copies from its source again.
-fn alias_of(message: &Message<'_>) -> Option<Key> {
-    let origin = SourcePosition::origin_of(message).map(digest);
+fn add_places(records: &[Record], places: &mut [Places]) {
+    let mut sides = records.chunk_by(|record, next| record.side == next.side);
+    let Some(present) = sides.next().filter(|side| side[0].side == SNAPSHOT) else {
+        return;
+    };
+    for (saved, present) in sides.flat_map(|side| side.iter().zip(present)) {
+        places[saved.side - 1].add(saved.sequence, present.sequence);
+    }
+}
+
+/// A publisher's retry has a new time, and so has a message that a stream copies from its source. The snapshot has no `kind`.
+fn alias_of(message: &Message<'_>, kind: Option<&SourceKind>) -> Option<Key> {
+    let origin = if let Some(SourceKind::Upstream(name)) = kind {
+        Some((name.as_str(), message.sequence))
+    } else {
+        SourcePosition::origin_of(message)
+    };
+    let origin = origin.map(digest);
     let alias = origin.or_else(|| publisher_id_of(message.headers).map(digest))?;
     Some([alias, MessageId::of(message).content])
+}
+
+/// A message at the size limit is published again without the header that has its time, so only its content identifies it.
+fn key_if_unmarkable(message: &Message<'_>, size_limit: u64) -> Option<Key> {
+    let size = (message.headers.len() + message.payload.len()) as u64;
+    (size + MAX_MARK_BYTES > size_limit).then(|| [0, MessageId::of(message).content])
 }
 
 impl Tally {
@@ -154,9 +235,10 @@ impl Tally {
         self.replaced += fates.replaced;
         let lacking = &fates.missing | &fates.undecided;
         if let Some((first, last)) = lacking.min().zip(lacking.max()) {
+            let is_saved = !matches!(source.kind, SourceKind::Upstream(_));
             self.lacks.push(Lack {
                 kind: source.kind.clone(),
-                directory: source.backup.files.path.clone(),
+                directory: is_saved.then(|| source.backup.files.path.clone()),
                 missing: fates.missing.len(),
                 undecided: fates.undecided.len(),
                 sequences: first..=last,
@@ -170,10 +252,7 @@ impl Tally {
 
         let lasting = before.consumers.iter().filter(|consumer| {
             let is_listed = (snapshot.consumers.iter()).any(|now| now.name == consumer.name);
-            consumer.is_durable()
-                && !consumer.is_short_lived()
-                && !consumer.is_sourcing()
-                && !is_listed
+            is_lasting(consumer) && !is_listed
         });
         self.lost_consumers = lasting.map(|consumer| consumer.name.clone()).collect();
         Ok(())

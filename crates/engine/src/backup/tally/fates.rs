@@ -35,6 +35,8 @@ pub(super) struct Inquest<'a> {
     /// The stream as the recovery has found it.
     pub(super) before: Option<&'a StreamBackup>,
     pub(super) all_sources: &'a [Source],
+    /// The messages that the recovery has published, and the stream has removed since.
+    pub(super) republished_and_gone: u64,
     pub(super) now_ns: i64,
 }
 
@@ -54,7 +56,8 @@ impl Inquest<'_> {
         };
 
         if model.meaning == Meaning::Jobs {
-            let work = Work::of(self.source, self.snapshot, self.before)?;
+            let work = Work::of(self.source, self.snapshot, self.before)?
+                .without_later_jobs(self.republished_and_gone);
             let unfinished =
                 work.find_unfinished(&work.find_waiting_on_disks(&rest, self.all_sources))?;
             fates.undecided = unfinished.possibly - &unfinished.certainly;
@@ -80,9 +83,8 @@ impl Inquest<'_> {
         Ok(fates)
     }
 
-    /// A mirror has its own limits, which say nothing about its upstream.
     fn config(&self) -> Result<&Map<String, Value>> {
-        if self.source.is_mirror() {
+        if self.source.kind.is_relative() {
             self.snapshot.config()
         } else {
             self.source.backup.config()

@@ -1,37 +1,39 @@
-//! Opens the sources of a tally, and takes snapshots of the stream and its mirrors.
+//! Opens the sources of a tally, and takes snapshots of the stream, its mirrors and its upstreams.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::time::Duration;
 
+use bytesize::ByteSize;
 use futures_util::future::BoxFuture;
+use lifeboat_wait::{Probe, until};
 
 use super::count::Census;
-use super::result::{Beginning, SourceKind, Tally};
-use super::saved_streams::{SavedStreams, mirrored_stream};
+use super::relatives::{Family, Relative};
+use super::request::TallyRequest;
+use super::result::{Count, SourceKind, Tally};
 use super::source::Source;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
-use crate::jetstream::Connection;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::config::StreamConfig;
+use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::offline::Staging;
 
+/// A snapshot of this size is always taken.
+const SMALL_SNAPSHOT: u64 = 1 << 30;
+/// A larger one is taken if it has at most this many times the size of the sources. The repair of a few messages must not copy a
+/// huge stream to this machine.
+const MAX_SNAPSHOT_RATIO: u64 = 10;
+/// How long a restored copy gets to catch up with its upstreams.
+const COPY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Takes the tallies of the streams of one account. It changes nothing on the servers.
 #[doc(hidden)]
-#[derive(Debug, Clone, Copy)]
-pub struct TallyRequest<'a> {
-    /// The id of the account.
-    pub account: &'a str,
-    pub stream: &'a str,
-    /// The directories of the backups that the recovery has used, or has found a loss with.
-    pub backups: &'a [PathBuf],
-    pub saved: &'a SavedStreams,
-    pub beginning: Beginning,
-    /// When the recovery began.
-    pub began_ns: i64,
-    /// It needs room for the snapshots. That of a mirror stays there if it has missing messages.
-    pub work_directory: &'a Path,
+pub struct AccountTally<'a> {
+    connection: &'a Connection,
+    /// Listed by the first tally that needs them.
+    streams: tokio::sync::OnceCell<Vec<StreamInfo>>,
 }
 
 struct Sources<'a> {
@@ -40,150 +42,233 @@ struct Sources<'a> {
     scratch: &'a Path,
     opened: Vec<Source>,
     unread: Vec<String>,
+    uncompared: Vec<String>,
 }
 
-/// Compares a stream with its sources. It changes nothing on the servers.
-///
-/// # Errors
-/// If the stream can't be read completely. A source that can't be read is named in the result.
-#[doc(hidden)]
-pub fn tally<'a>(
-    connection: &'a Connection,
-    request: TallyRequest<'a>,
-) -> BoxFuture<'a, Result<Tally>> {
-    Box::pin(async move {
+impl<'a> AccountTally<'a> {
+    pub fn new(connection: &'a Connection) -> Self {
+        Self {
+            connection,
+            streams: tokio::sync::OnceCell::new(),
+        }
+    }
+
+    /// Compares a stream with its sources.
+    pub fn count(&'a self, request: TallyRequest<'a>) -> BoxFuture<'a, Count> {
+        Box::pin(async move {
+            match self.try_count(request).await {
+                Ok(count) => count,
+                Err(BackupError::Request {
+                    source: RequestError::PublishDenied(subject),
+                    ..
+                }) => Count::Omitted(format!(
+                    "a count needs the permission to publish to {subject}"
+                )),
+                Err(error) => Count::Failed(error.to_string()),
+            }
+        })
+    }
+
+    async fn try_count(&self, request: TallyRequest<'_>) -> Result<Count> {
+        let stream = request.stream;
+        let info = self.connection.leader_info(stream).await;
+        let info = info.map_err(BackupError::request(format!("reading stream {stream}")))?;
         let staging = Staging::create_scratch(request.work_directory)?;
         let mut sources = Sources {
-            connection,
+            connection: self.connection,
             request,
             scratch: staging.path(),
             opened: Vec::new(),
             unread: Vec::new(),
+            uncompared: Vec::new(),
         };
-        sources.open_backups().await;
-        // The mirrors come first, so that they have no message that is newer than the snapshot of their upstream.
-        sources.add_running_mirrors().await?;
-        let snapshot = sources.take_snapshot(request.stream).await?;
+        sources.open_saved().await;
+        if let Some(republication) = request.republication {
+            if let Some(reason) = sources.describe_excess(&info) {
+                return Ok(Count::Omitted(reason));
+            }
+            for source in std::mem::take(&mut sources.opened) {
+                let selection = republication.selection.clone();
+                sources.opened.push(source.select(selection).await?);
+            }
+        } else {
+            // These come first, so that they have no message that is newer than the snapshot of the stream.
+            sources.add_relatives(&info, self.streams().await?).await?;
+        }
 
-        let Sources {
-            mut opened, unread, ..
-        } = sources;
-        let TallyRequest {
-            beginning,
-            began_ns,
-            ..
-        } = request;
-        let scratch = staging.path().to_owned();
-        let mut tally = run_blocking(move || {
-            select_tails(&mut opened, &snapshot, began_ns)?;
-            let census = Census {
-                snapshot: &snapshot,
-                sources: &opened,
-                beginning,
-                began_ns,
-                now_ns: own_time_ns().unwrap_or(0),
-                scratch: &scratch,
-            };
-            census.count()
-        })
-        .await??;
-        tally.unread = unread;
+        let snapshot = sources.take_snapshot(stream).await?;
+        let mut tally = sources.compare_with(snapshot).await?;
         keep_mirrors(&mut tally, staging.path(), request.work_directory)?;
-        Ok(tally)
-    })
+        Ok(Count::Taken(Box::new(tally)))
+    }
+
+    async fn streams(&self) -> Result<&[StreamInfo]> {
+        let list = || async {
+            let streams = self.connection.list_streams(|_| true).await;
+            let streams = streams.map_err(BackupError::request("listing the streams"));
+            streams.map(|streams| streams.infos)
+        };
+        Ok(self.streams.get_or_try_init(list).await?)
+    }
 }
 
 impl Sources<'_> {
-    async fn open_backups(&mut self) {
-        let request = self.request;
-        let backups = request.backups.iter().rev();
-        let mut all: Vec<_> = backups
-            .map(|backup| (SourceKind::Backup, backup.as_path()))
-            .collect();
-        let saved = request.saved.of(request.account, request.stream);
-        all.extend(
-            saved.filter(|(_, saved)| !request.backups.iter().any(|backup| backup == saved)),
-        );
-        all.sort_by(|(kind, _), (other, _)| kind.cmp(other));
-        for (kind, directory) in all {
-            match StreamBackup::open(directory).await {
-                Ok(backup) => self.opened.push(Source::whole(kind, backup)),
+    async fn open_saved(&mut self) {
+        let mut sources: Vec<_> = self.request.sources.iter().collect();
+        sources.sort_by_key(|source| &source.kind);
+        for source in sources {
+            match StreamBackup::open(&source.directory).await {
+                Ok(backup) => self.opened.push(Source::whole(source.kind.clone(), backup)),
                 Err(error) => self
                     .unread
-                    .push(format!("{}: {error}", directory.display())),
+                    .push(format!("{}: {error}", source.directory.display())),
             }
         }
     }
 
-    async fn add_running_mirrors(&mut self) -> Result<()> {
-        let streams = self.connection.list_streams(|_| true).await;
-        let streams = streams
-            .map_err(BackupError::request("listing the streams"))?
-            .infos;
-        let stream = self.request.stream;
-        if streams
-            .iter()
-            .any(|info| info.name() == stream && info.settings().is_queue())
-        {
+    async fn add_relatives(&mut self, stream: &StreamInfo, account: &[StreamInfo]) -> Result<()> {
+        let is_mirror = |source: &mut Source| source.kind.is_relative();
+        let saved_mirrors: Vec<_> = self.opened.extract_if(.., is_mirror).collect();
+        let Some(end_ns) = self.end_ns().filter(|_| !stream.settings().is_queue()) else {
+            return Ok(());
+        };
+        let family = Family {
+            stream,
+            account,
+            window_ns: end_ns.saturating_add(1)..=self.request.began_ns,
+        };
+
+        for mirror in saved_mirrors {
+            let tail = mirror.select(family.within_window()).await?;
+            self.opened.push(tail);
+        }
+        for mirror in family.mirrors() {
+            self.add_relative(mirror).await?;
+        }
+        let mut upstreams = Vec::new();
+        for upstream in family.upstreams() {
+            match upstream {
+                Ok(upstream) => upstreams.push(upstream),
+                Err(reason) => self.uncompared.push(reason),
+            }
+        }
+        if !upstreams.is_empty() && !self.wait_for_copies().await {
+            let reason = "its upstreams, because it is still copying them";
+            self.uncompared.push(reason.to_owned());
             return Ok(());
         }
-        let mirrors = streams
-            .iter()
-            .filter(|info| info.config.as_object().and_then(mirrored_stream) == Some(stream));
-        for name in mirrors.map(|info| info.name().to_owned()) {
-            match self.take_snapshot(&name).await {
-                Ok(backup) => self
-                    .opened
-                    .push(Source::whole(SourceKind::Mirror(name), backup)),
-                Err(error) => self.unread.push(format!("mirror {name}: {error}")),
-            }
+        for upstream in upstreams {
+            self.add_relative(upstream).await?;
         }
         Ok(())
     }
 
+    /// Returns the time of the last message in the backups, or else in the salvages.
+    fn end_ns(&self) -> Option<i64> {
+        let end_of = |kind: SourceKind| {
+            let sources = self.opened.iter().filter(|source| source.kind == kind);
+            let backups = sources.map(|source| &source.backup);
+            let ends = backups.map(|backup| backup.last_time_ns().or(backup.taken_at_ns()));
+            ends.max().flatten()
+        };
+        end_of(SourceKind::Backup).or_else(|| end_of(SourceKind::Salvage))
+    }
+
+    async fn add_relative(&mut self, relative: Relative<'_>) -> Result<()> {
+        let name = relative.info.name();
+        if let Some(reason) = self.describe_excess(relative.info) {
+            self.uncompared.push(format!("{name}, because {reason}"));
+            return Ok(());
+        }
+        match self.take_snapshot(name).await {
+            Ok(backup) => {
+                let source = Source::whole(relative.kind, backup);
+                self.opened.push(source.select(relative.filter).await?);
+            }
+            Err(error) => self.unread.push(format!("stream {name}: {error}")),
+        }
+        Ok(())
+    }
+
+    /// Says why a stream is too large for a snapshot, if it is.
+    fn describe_excess(&self, stream: &StreamInfo) -> Option<String> {
+        let sizes = self.opened.iter().map(|source| source.backup.bytes());
+        let limit = sizes.max().unwrap_or(0).saturating_mul(MAX_SNAPSHOT_RATIO);
+        let bytes = stream.state.bytes;
+        (bytes > limit.max(SMALL_SNAPSHOT))
+            .then(|| format!("a count would copy {} to this machine", ByteSize::b(bytes)))
+    }
+
+    /// Returns whether the stream has heard from each upstream, and reports no lag.
+    async fn wait_for_copies(&self) -> bool {
+        let caught_up = until(COPY_TIMEOUT, || async {
+            let Ok(info) = self.connection.leader_info(self.request.stream).await else {
+                return Probe::Pending(String::from("it has no leader"));
+            };
+            let links = info.mirror.iter().chain(&info.sources);
+            let mut own = links.filter(|link| link.external.is_none());
+            if own.all(|link| link.last_seen().is_some() && link.lag == 0) {
+                Probe::Ready(())
+            } else {
+                Probe::Pending(String::from("it is still copying"))
+            }
+        });
+        caught_up.await.is_ok()
+    }
+
+    /// Two sources of a stream can have the same upstream, so a snapshot can exist already.
     async fn take_snapshot(&self, stream: &str) -> Result<StreamBackup> {
         let directory = self.scratch.join(stream);
-        let missing = back_up_replaced(self.connection, stream, &directory).await?;
-        match missing.first() {
-            Some(lack) => Err(BackupError::comparison_incomplete(stream, lack)),
-            None => StreamBackup::open(&directory).await,
+        if !directory.exists() {
+            let missing = back_up_replaced(self.connection, stream, &directory).await?;
+            if let Some(lack) = missing.first() {
+                let reason = format!("the snapshot of {stream} is incomplete: {lack}");
+                return Err(BackupError::InvalidInput(reason));
+            }
         }
+        StreamBackup::open(&directory).await
     }
-}
 
-/// A mirror can keep what its upstream had removed before the backups, so only its later messages count. That of a queue keeps the
-/// finished jobs too, and nothing shows which.
-fn select_tails(sources: &mut [Source], snapshot: &StreamBackup, began_ns: i64) -> Result<()> {
-    let backups = sources
-        .iter()
-        .filter(|source| source.kind == SourceKind::Backup);
-    let end_ns = backups
-        .filter_map(|source| source.backup.last_time_ns())
-        .max();
-    let is_queue = StreamConfig::of(snapshot.config()?).is_queue();
-    for mirror in sources.iter_mut().filter(|source| source.is_mirror()) {
-        let mut tail = Sequences::new();
-        if let Some(end_ns) = end_ns.filter(|_| !is_queue) {
-            mirror.content().for_each(|message| {
-                if end_ns < message.time_ns && message.time_ns < began_ns {
-                    tail.insert(message.sequence);
-                }
-            })?;
-        }
-        mirror.messages = tail;
+    async fn compare_with(self, snapshot: StreamBackup) -> Result<Tally> {
+        let TallyRequest {
+            beginning,
+            began_ns,
+            republication,
+            ..
+        } = self.request;
+        let published = republication.map_or(0, |republication| republication.published);
+        let max_payload = self.connection.max_payload() as u64;
+        let (sources, scratch) = (self.opened, self.scratch.to_owned());
+        let tally = run_blocking(move || {
+            let census = Census {
+                snapshot: &snapshot,
+                sources: &sources,
+                beginning,
+                began_ns,
+                published,
+                max_payload,
+                now_ns: own_time_ns().unwrap_or(0),
+                scratch: &scratch,
+            };
+            census.count()
+        });
+        Ok(Tally {
+            unread: self.unread,
+            uncompared: self.uncompared,
+            ..tally.await??
+        })
     }
-    Ok(())
 }
 
 /// A later step can replace a mirror, so the snapshot with its messages has to last.
 fn keep_mirrors(tally: &mut Tally, scratch: &Path, work_directory: &Path) -> Result<()> {
     let seconds = own_time_ns().unwrap_or(0) / 1_000_000_000;
-    for lack in &mut tally.lacks {
-        if let Ok(mirror) = lack.directory.strip_prefix(scratch) {
+    let directories = tally.lacks.iter_mut().flat_map(|lack| &mut lack.directory);
+    for directory in directories {
+        if let Ok(mirror) = directory.strip_prefix(scratch) {
             let target = work_directory.join(format!("saved-{}-{seconds}", mirror.display()));
-            std::fs::rename(&lack.directory, &target)
-                .map_err(BackupError::io("creating", &target))?;
-            lack.directory = target;
+            std::fs::rename(&directory, &target).map_err(BackupError::io("creating", &target))?;
+            *directory = target;
         }
     }
     Ok(())

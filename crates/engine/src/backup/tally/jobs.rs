@@ -4,6 +4,8 @@
 //! of a backup are absent, 10 later ones are gone too, and the consumer has finished 40 since. Then 30 are finished, 160 are missing,
 //! and 10 are undecided, because the later jobs can have been purged.
 
+use std::ops::RangeInclusive;
+
 use super::result::SourceKind;
 use super::source::Source;
 use crate::backup::error::Result;
@@ -19,6 +21,13 @@ pub(super) struct Work<'a> {
     /// The consumers of a queue that had begun again before the recovery. Their deliveries were those of other jobs.
     of_other_history: Vec<Consumer>,
     /// The number of jobs after the source that are gone. Each can have taken a delivery.
+    later_jobs: u64,
+    before: Option<Interim>,
+}
+
+/// A queue of the source's history, just before its restore. Later jobs that were gone by then have taken no delivery since.
+struct Interim {
+    consumers: Vec<Consumer>,
     later_jobs: u64,
 }
 
@@ -41,15 +50,28 @@ impl<'a> Work<'a> {
         before: Option<&StreamBackup>,
     ) -> Result<Self> {
         let end = source.backup.scan.last_sequence;
-        let later = snapshot.scan.last_sequence.saturating_sub(end);
         let parted = before.filter(|before| has_begun_again(before, &source.backup));
+        let continued = before.filter(|before| parted.is_none() && before.last_sequence() > end);
+        let interim = continued.map(|before| -> Result<_> {
+            Ok(Interim {
+                consumers: before.complete_consumers()?,
+                later_jobs: count_gone_after(before, end),
+            })
+        });
         Ok(Self {
             source,
             saved: source.backup.complete_consumers()?,
             current: snapshot.complete_consumers()?,
             of_other_history: parted.map_or(Ok(Vec::new()), StreamBackup::complete_consumers)?,
-            later_jobs: later.saturating_sub(after(&snapshot.scan.live, end).len()),
+            later_jobs: count_gone_after(snapshot, end),
+            before: interim.transpose()?,
         })
+    }
+
+    /// Republished jobs have later sequences, but their deliveries are those of the source.
+    pub(super) fn without_later_jobs(mut self, republished: u64) -> Self {
+        self.later_jobs = self.later_jobs.saturating_sub(republished);
+        self
     }
 
     /// Leaves out the jobs of a backup that had left the queue before the failure, as an intact later disk shows. The failure can have
@@ -117,7 +139,7 @@ impl<'a> Work<'a> {
             .filter(|_| !consumer.is_in_memory())
         {
             Some(since) => Finished {
-                at_least: since.saturating_sub(self.later_jobs),
+                at_least: self.count_certain(consumer, earlier..=total),
                 at_most: since,
             },
             // It was created again or reset, or a restore has not kept its count.
@@ -127,6 +149,25 @@ impl<'a> Work<'a> {
             },
         }
     }
+
+    /// Counts the deliveries between two totals that no later job can have taken.
+    fn count_certain(&self, consumer: &Consumer, totals: RangeInclusive<u64>) -> u64 {
+        let interim = self.before.as_ref().and_then(|before| {
+            let total = total_of(namesake(&before.consumers, consumer)?);
+            totals
+                .contains(&total)
+                .then_some((total, before.later_jobs))
+        });
+        let (interim, gone_before) = interim.unwrap_or((*totals.start(), 0));
+        let gone_after = self.later_jobs.saturating_sub(gone_before);
+        (interim - totals.start()).saturating_sub(gone_before)
+            + (totals.end() - interim).saturating_sub(gone_after)
+    }
+}
+
+fn count_gone_after(stream: &StreamBackup, end: u64) -> u64 {
+    let later = stream.scan.last_sequence.saturating_sub(end);
+    later.saturating_sub(after(&stream.scan.live, end).len())
 }
 
 /// Whether a stream has used the sequences of its backup for later messages, or will.

@@ -2,8 +2,8 @@
 //! report of a step.
 //!
 //! ```text
-//! backups, salvages, replaced stream, mirrors ─┬→ join: present or absent → fates: why absent → tally
-//! snapshot of the stream ──────────────────────┘
+//! backups, salvages, replaced stream, mirrors, upstreams ─┬→ join: present or absent → fates: why absent → tally
+//! snapshot of the stream ─────────────────────────────────┘
 //! ```
 //!
 //! Messages are identified by their subject, payload and time, because a restore can give them new sequences. The comparison uses
@@ -14,10 +14,14 @@ mod fates;
 mod gather;
 mod jobs;
 mod join;
+mod relatives;
+mod repeats;
+mod request;
 mod result;
 mod saved_streams;
 mod source;
 
-pub use gather::{TallyRequest, tally};
-pub use result::{Beginning, Lack, SourceKind, Tally};
+pub use gather::AccountTally;
+pub use request::{Beginning, Republication, SavedSource, TallyRequest};
+pub use result::{Count, Lack, SourceKind, Tally};
 pub use saved_streams::SavedStreams;

@@ -1,12 +1,24 @@
 //! What a tally has counted.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+
+use crate::jetstream::option_words;
+
+/// The result for one stream.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub enum Count {
+    Taken(Box<Tally>),
+    /// It was not tried, for this reason.
+    Omitted(String),
+    Failed(String),
+}
 
 /// The messages of a stream after its recovery. A message that several sources have counts once.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tally {
     /// The stream has them, and lacked them before.
     pub came_back: u64,
@@ -17,13 +29,21 @@ pub struct Tally {
     pub expired: u64,
     /// Newer messages have taken their place, by the limits that the stream had.
     pub replaced: u64,
+    /// Another disk or backup of a salvage proves their deletion.
+    pub deleted: u64,
     pub lacks: Vec<Lack>,
+    /// Sequences that are damaged in all sources of a salvage.
+    pub destroyed: u64,
     /// The settings that differ from those before the recovery.
     pub changed_settings: Vec<String>,
     /// The consumers that the stream had before the recovery, and lacks now.
     pub lost_consumers: Vec<String>,
+    /// For each consumer, the messages that it is known to have finished and will receive again.
+    pub repeats: BTreeMap<String, u64>,
     /// The sources that could not be read, each with the reason.
     pub unread: Vec<String>,
+    /// The mirrors and upstreams that were left out, each with the reason.
+    pub uncompared: Vec<String>,
 }
 
 /// The messages that a source has and the stream lacks, without a reason.
@@ -31,12 +51,12 @@ pub struct Tally {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lack {
     pub kind: SourceKind,
-    /// A backup that has them.
-    pub directory: PathBuf,
+    /// A backup or disk that has them. An upstream is not saved.
+    pub directory: Option<PathBuf>,
     pub missing: u64,
     /// They can be missing too, such as jobs that a worker may have finished.
     pub undecided: u64,
-    /// The first and the last of both kinds, in that backup.
+    /// The first and the last of both kinds, in that source.
     pub sequences: RangeInclusive<u64>,
 }
 
@@ -50,23 +70,43 @@ pub enum SourceKind {
     /// The recovery has made it, from a disk or from a running server.
     Salvage,
     Mirror(String),
+    /// The stream is a mirror of this one, or has it as a source.
+    Upstream(String),
 }
 
-/// What the recovery has done with the stream that it found.
-#[doc(hidden)]
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Beginning {
-    /// It has at most published to it.
-    Kept,
-    Replaced,
-    /// No server had the stream.
-    Absent,
-}
-
-impl Tally {
-    /// Returns the number of messages and consumers that are missing, or can be.
+impl Count {
+    /// Returns the number of messages and consumers that are known to be missing, or can be.
     pub fn lacking(&self) -> u64 {
-        let messages = self.lacks.iter().map(|lack| lack.missing + lack.undecided);
-        messages.sum::<u64>() + self.lost_consumers.len() as u64
+        let Self::Taken(tally) = self else { return 0 };
+        let messages = tally.lacks.iter().map(|lack| lack.missing + lack.undecided);
+        messages.sum::<u64>() + tally.destroyed + tally.lost_consumers.len() as u64
+    }
+
+    /// Whether the stream or one of its sources could not be read.
+    pub fn has_failed(&self) -> bool {
+        match self {
+            Self::Taken(tally) => !tally.unread.is_empty(),
+            Self::Omitted(_) => false,
+            Self::Failed(_) => true,
+        }
+    }
+}
+
+impl Lack {
+    /// Returns the options with which `republish` takes its messages from its directory.
+    pub fn republish_options(&self, stream: &str) -> Vec<String> {
+        let options = [
+            option_words("--stream", stream),
+            option_words("--from", &self.sequences.start().to_string()),
+            option_words("--to", &self.sequences.end().to_string()),
+        ];
+        options.concat()
+    }
+}
+
+impl SourceKind {
+    /// Whether it is another stream, whose settings and consumers say nothing about this one.
+    pub(super) fn is_relative(&self) -> bool {
+        matches!(self, Self::Mirror(_) | Self::Upstream(_))
     }
 }

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use serde_json::{Map, Value};
-
+use super::relatives::mirrored_stream;
+use super::request::SavedSource;
 use super::result::SourceKind;
 use crate::backup::restore::replace::path_next_to;
 use lifeboat_archive::MANIFEST_FILE;
-use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::parse_time_ns;
 use lifeboat_archive::offline::{BackupFiles, REPLACED_INFIX};
 
@@ -68,11 +67,11 @@ impl SavedStreams {
     }
 
     /// Returns the backups of a stream, and those of its mirrors.
-    pub(super) fn of<'a>(
+    pub fn of<'a>(
         &'a self,
         account: &'a str,
         stream: &'a str,
-    ) -> impl Iterator<Item = (SourceKind, &'a Path)> {
+    ) -> impl Iterator<Item = SavedSource> {
         let own = (self.0.iter()).filter(move |saved| saved.account.as_deref() == Some(account));
         own.filter_map(move |saved| {
             let kind = if saved.upstream.as_deref() == Some(stream) {
@@ -84,7 +83,10 @@ impl SavedStreams {
             } else {
                 SourceKind::Salvage
             };
-            Some((kind, saved.directory.as_path()))
+            Some(SavedSource {
+                kind,
+                directory: saved.directory.clone(),
+            })
         })
     }
 }
@@ -106,14 +108,6 @@ impl SavedStream {
             directory,
         })
     }
-}
-
-/// Returns the upstream of a mirror, if that is in the same account and the subjects are unchanged.
-pub(super) fn mirrored_stream(config: &Map<String, Value>) -> Option<&str> {
-    let config = StreamConfig::of(config);
-    let mirror = config.mirror()?;
-    let is_plain = mirror["external"].is_null() && mirror["subject_transforms"].is_null();
-    mirror["name"].as_str().filter(|_| is_plain)
 }
 
 fn entries_of(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -1,9 +1,12 @@
 //! A backup that a tally compares with the stream.
 
 use super::result::SourceKind;
+use crate::backup::blocking::run_blocking;
+use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use lifeboat_archive::Sequences;
+use lifeboat_archive::offline::MessageFilter;
 
 pub(super) struct Source {
     pub(super) kind: SourceKind,
@@ -21,11 +24,21 @@ impl Source {
         }
     }
 
-    pub(super) fn content(&self) -> Content<'_> {
-        Content::of(&self.backup).only(&self.messages)
+    pub(super) async fn select(self, filter: MessageFilter) -> Result<Self> {
+        run_blocking(move || {
+            let (mut messages, mut room) = (Sequences::new(), filter.limit);
+            self.content().for_each(|message| {
+                if room > 0 && filter.matches(message) {
+                    messages.insert(message.sequence);
+                    room -= 1;
+                }
+            })?;
+            Ok(Self { messages, ..self })
+        })
+        .await?
     }
 
-    pub(super) fn is_mirror(&self) -> bool {
-        matches!(self.kind, SourceKind::Mirror(_))
+    pub(super) fn content(&self) -> Content<'_> {
+        Content::of(&self.backup).only(&self.messages)
     }
 }

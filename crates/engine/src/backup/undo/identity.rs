@@ -4,9 +4,12 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use lifeboat_archive::Message;
 use lifeboat_archive::model::effects::{HeaderBlock, exact_header};
+use lifeboat_archive::offline::content_digest;
 
 /// A message that is published again gets a new time. This header has the first one, in nanoseconds since 1970.
 const ORIGINAL_TIME_HEADER: &str = "Lifeboat-Original-Time";
+/// What that header adds to a message that had no headers.
+pub(crate) const MAX_MARK_BYTES: u64 = 57;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct MessageId {
@@ -19,7 +22,7 @@ impl MessageId {
     pub(crate) fn of(message: &Message<'_>) -> Self {
         Self {
             time_ns: original_time_ns(message),
-            content: digest((message.subject, message.payload)),
+            content: content_digest(message),
         }
     }
 }

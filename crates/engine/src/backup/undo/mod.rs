@@ -11,6 +11,6 @@ pub(super) mod values;
 mod wording;
 
 pub(super) use counters::{Carry, CounterLedger, CounterMessage, CounterRepairs, is_new_stream};
-pub(super) use identity::{MessageId, digest, marked, original_time_ns};
+pub(super) use identity::{MAX_MARK_BYTES, MessageId, digest, marked, original_time_ns};
 pub(super) use replay::Replay;
 pub(super) use wording::{describe_changes, first_of, model_of, refusal};

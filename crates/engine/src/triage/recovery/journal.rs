@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::protocol::{Count, Counts};
-use crate::backup::{Beginning, SourceKind};
+use super::protocol::Counts;
+use crate::backup::{Beginning, Count, SourceKind};
 use crate::triage::evidence::BackupPlace;
 use crate::triage::result::{Action, Case, Condition, Step, StreamTriage, Triage};
 use crate::triage::task::Invocation;
@@ -71,6 +71,8 @@ pub struct StreamRecord {
     pub accepted: Option<String>,
     /// How many of the messages and consumers that a tally has missed the user has accepted as lost.
     pub accepted_loss: Option<u64>,
+    /// Whether the user has also accepted that the count was incomplete.
+    accepts_unknown: bool,
     /// The commands that have added what they can, so that a tally does not offer them again.
     pub(super) attempts: BTreeSet<String>,
 }
@@ -99,15 +101,14 @@ impl StreamRecord {
 
     /// Whether a count shows nothing that the user has to decide about.
     pub fn is_settled_by(&self, count: &Count) -> bool {
-        let (lacking, is_unknown) = match count {
-            Count::Taken(tally) => (tally.lacking(), !tally.unread.is_empty()),
-            Count::NoLogin => (0, self.is_incomplete),
-            Count::Failed(_) => (0, true),
-        };
-        match self.accepted_loss {
-            Some(accepted) => lacking <= accepted,
-            None => lacking == 0 && !is_unknown,
-        }
+        let is_unknown =
+            count.has_failed() || (matches!(count, Count::Omitted(_)) && self.is_incomplete);
+        count.lacking() <= self.accepted_loss.unwrap_or(0) && (!is_unknown || self.accepts_unknown)
+    }
+
+    pub(super) fn accept(&mut self, count: &Count) {
+        self.accepted_loss = Some(count.lacking());
+        self.accepts_unknown = count.has_failed() || matches!(count, Count::Omitted(_));
     }
 }
 
@@ -207,10 +208,10 @@ impl Journal {
         for count in counts.values() {
             let Count::Taken(tally) = count else { continue };
             for lack in &tally.lacks {
-                if matches!(lack.kind, SourceKind::Mirror(_))
-                    && !self.outputs.contains(&lack.directory)
+                if let (SourceKind::Mirror(_), Some(directory)) = (&lack.kind, &lack.directory)
+                    && !self.outputs.contains(directory)
                 {
-                    self.outputs.push(lack.directory.clone());
+                    self.outputs.push(directory.clone());
                 }
             }
         }

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use super::journal::Journal;
 use super::plan::{Plan, Progress, Purpose, is_about_time};
-use super::protocol::{Completion, Count, Counts, Ending, Event, Notice, Order, Reply};
+use super::protocol::{Completion, Counts, Ending, Event, Notice, Order, Reply};
 use super::settlement::question_about;
+use crate::backup::Count;
 use crate::triage::result::{Action, AnswerKind, Step, StreamTriage, Triage, Verdict};
 use crate::triage::task::Task;
 
@@ -358,8 +359,9 @@ impl Recovery {
         };
         let label = &question.streams[0];
         if answer.kind == AnswerKind::Accept {
-            let lacking = self.counts.get(label).map_or(0, lacking_in);
-            self.journal.record(label).accepted_loss = Some(lacking);
+            if let Some(count) = self.counts.get(label) {
+                self.journal.record(label).accept(count);
+            }
             return self.settle(waiting);
         } else if answer.steps.is_empty() {
             return self.leave_open();
@@ -372,19 +374,12 @@ impl Recovery {
         let lacks_something = self.counts.iter().any(|(label, count)| {
             let record = self.journal.streams.get(label);
             let is_open = record.is_some_and(|record| !record.is_settled_by(count));
-            is_open && (lacking_in(count) > 0 || matches!(count, Count::NoLogin))
+            is_open && (count.lacking() > 0 || matches!(count, Count::Omitted(_)))
         });
         Order::End(if lacks_something {
             Ending::Incomplete
         } else {
             Ending::Uncounted
         })
-    }
-}
-
-fn lacking_in(count: &Count) -> u64 {
-    match count {
-        Count::Taken(tally) => tally.lacking(),
-        Count::NoLogin | Count::Failed(_) => 0,
     }
 }

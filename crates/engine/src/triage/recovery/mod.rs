@@ -19,5 +19,5 @@ mod tests;
 
 pub use journal::{Journal, Remedy, StreamRecord};
 pub use machine::Recovery;
-pub use protocol::{Completion, Count, Counts, Ending, Event, Notice, Order, Reply};
+pub use protocol::{Completion, Counts, Ending, Event, Notice, Order, Reply};
 pub use settlement::remedy_for;

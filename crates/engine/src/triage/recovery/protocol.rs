@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::backup::Tally;
+use crate::backup::Count;
 use crate::triage::result::{Step, StreamTriage, Triage};
 
 /// Each order is followed by one event.
@@ -62,14 +62,6 @@ pub enum Completion {
 
 /// The counts of streams, by `ACCOUNT/STREAM`.
 pub type Counts = BTreeMap<String, Count>;
-
-#[derive(Debug, Clone)]
-pub enum Count {
-    Taken(Tally),
-    /// The user has passed no login for its account.
-    NoLogin,
-    Failed(String),
-}
 
 /// What the user should read before the next order is carried out.
 #[derive(Debug)]

@@ -1,9 +1,8 @@
 //! Asks the user about what a tally has missed, and offers the commands that add it.
 
 use super::journal::{Remedy, StreamRecord};
-use super::protocol::Count;
-use crate::backup::{Lack, SourceKind};
-use crate::jetstream::{absolute, option_words};
+use crate::backup::{Count, Lack, SourceKind};
+use crate::jetstream::absolute;
 use crate::triage::commands::REPLACE;
 use crate::triage::result::{Action, Answer, AnswerKind, Step, StreamTriage};
 use crate::triage::task::Invocation;
@@ -12,11 +11,11 @@ use crate::triage::task::Invocation;
 pub(super) fn question_about(stream: &StreamTriage, record: &StreamRecord, count: &Count) -> Step {
     let label = stream.label();
     let (text, lacks) = match count {
-        Count::Taken(tally) if tally.lacking() > 0 => (
+        Count::Taken(tally) if count.lacking() > 0 => (
             format!("Decide whether you need what is still missing from {label}."),
             &tally.lacks[..],
         ),
-        Count::Taken(_) | Count::NoLogin | Count::Failed(_) => (
+        Count::Taken(_) | Count::Omitted(_) | Count::Failed(_) => (
             format!("Decide whether to finish without a complete count of {label}."),
             &[][..],
         ),
@@ -53,11 +52,9 @@ pub(super) fn question_about(stream: &StreamTriage, record: &StreamRecord, count
 pub fn remedy_for(stream: &StreamTriage, record: &StreamRecord, lack: &Lack) -> Option<Step> {
     let evidence = &stream.evidence;
     let mut invocation = evidence.login.clone().filter(|_| !evidence.is_mirror)?;
-    let place = (record.sources.iter()).find(|place| place.label() == lack.directory);
-    let source = place.map_or_else(
-        || vec![absolute(&lack.directory)],
-        |place| place.words.clone(),
-    );
+    let directory = lack.directory.as_ref()?;
+    let place = (record.sources.iter()).find(|place| place.label() == *directory);
+    let source = place.map_or_else(|| vec![absolute(directory)], |place| place.words.clone());
 
     let label = stream.label();
     let is_of_mirror = matches!(lack.kind, SourceKind::Mirror(_));
@@ -65,12 +62,7 @@ pub fn remedy_for(stream: &StreamTriage, record: &StreamRecord, lack: &Lack) -> 
         let text = format!(
             "Publish the messages that {label} lacks. Its consumers and mirrors receive them as new messages, also jobs that are done."
         );
-        let words = [
-            source,
-            option_words("--stream", &stream.stream),
-            option_words("--from", &lack.sequences.start().to_string()),
-            option_words("--to", &lack.sequences.end().to_string()),
-        ];
+        let words = [source, lack.republish_options(&stream.stream)];
         let command = Invocation::new(&["republish"], &words.concat());
         (Step::new(Action::Republish, text), command)
     } else {

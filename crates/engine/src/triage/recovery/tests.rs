@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Completion, Count, Ending, Event, Journal, Order, Recovery, Reply};
-use crate::backup::{Lack, SourceKind, Tally};
+use super::{Completion, Ending, Event, Journal, Order, Recovery, Reply};
+use crate::backup::{Count, Lack, SourceKind, Tally};
 use crate::triage::evidence::Evidence;
 use crate::triage::result::{
     Action, Answer, AnswerKind, Case, Step, StreamTriage, Triage, Verdict,
@@ -112,15 +112,15 @@ impl World {
         }
         let lack = Lack {
             kind: SourceKind::Backup,
-            directory: "/b".into(),
+            directory: Some("/b".into()),
             missing: self.missing,
             undecided: 0,
             sequences: 1..=self.missing,
         };
-        Count::Taken(Tally {
+        Count::Taken(Box::new(Tally {
             lacks: (self.missing > 0).then_some(lack).into_iter().collect(),
             ..Tally::default()
-        })
+        }))
     }
 
     fn perform(&mut self, step: &Step) -> Completion {
