@@ -9,6 +9,7 @@ import re
 
 from lifeboat_tests.disasters.draw import Fate
 from lifeboat_tests.disasters.figures import Figures
+from lifeboat_tests.disasters.ledger import MIRROR
 from lifeboat_tests.disasters.operator import RECOVERY_SECONDS, Operator
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.transcript import Transcript
@@ -98,6 +99,7 @@ class Attendant(Operator):
         if "Choose a number" in last_line:
             has_remedy = "1: To stop" not in question
             is_repair = has_remedy and any(words in question for words in REPAIRS)
+            is_repair |= self.needs_new_mirror(question)
             if is_repair or "If nothing has changed" in question:
                 return "1"
             return "2" if "2: To leave it" in question else "w"
@@ -118,7 +120,29 @@ class Attendant(Operator):
             return [node for node in lost if node in named]
         return [node for node in lost if node not in self.declared]
 
+    def needs_new_mirror(self, question: str) -> bool:
+        """Whether a question is about a report that asks to create the mirror again."""
+        reports = re.findall(rf"^unknown +shop/{MIRROR}: .*", self.output, re.MULTILINE)
+        is_named = re.search(rf"the report about .*shop/{MIRROR}\b", question)
+        return bool(is_named and reports and "and create it again" in reports[-1])
+
+    async def replace_mirror(self) -> None:
+        """Backs the mirror up, deletes it, and creates it again with its consumers."""
+        self.actions.append("replace-mirror")
+        self.commands += 1
+        backup = f"lifeboat backup stream {MIRROR} by-hand-{self.commands}"
+        (await self.run(f"{backup} --context shop")).expect(0)
+        shop = await self.site.login("shop")
+        config = (await shop.api(f"STREAM.INFO.{MIRROR}"))["config"]
+        consumers = (await shop.api(f"CONSUMER.NAMES.{MIRROR}"))["consumers"]
+        await shop.api(f"STREAM.DELETE.{MIRROR}")
+        await shop.api(f"STREAM.CREATE.{MIRROR}", config)
+        for name in consumers:
+            await shop.add_consumer(MIRROR, name)
+
     async def act(self, question: str) -> None:
+        if self.needs_new_mirror(question):
+            return await self.replace_mirror()
         if "Read the logs of the servers. If their disks are full" in question:
             self.actions.append("start-servers")
             return await self.start_servers()

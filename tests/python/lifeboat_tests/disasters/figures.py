@@ -18,6 +18,9 @@ class Figures:
     came_back: Bounds
     total: Bounds
 
+    def __str__(self) -> str:
+        return f"{self.came_back} came back, {self.total} in all"
+
     def compare(self, row: Row) -> Iterator[str]:
         if row.came_back is None or row.kept is None:
             yield f"is not counted: {row.lacks[0]}"

@@ -11,7 +11,7 @@ from nats.errors import Error
 
 from lifeboat_tests.disasters.attendant import Attendant
 from lifeboat_tests.disasters.clients import Message, consume, read_messages
-from lifeboat_tests.disasters.figures import Count
+from lifeboat_tests.disasters.figures import Count, Figures
 from lifeboat_tests.disasters.ledger import (
     BUCKET,
     MIRROR,
@@ -56,28 +56,25 @@ class Oracle:
         self.problems.append(f"{stream}: {problem}")
 
     def check_figures(self, attendant: Attendant) -> None:
-        witness = attendant.witness
         for stream in self.streams:
-            row = self.table.get(stream)
-            if row and stream in self.ledger.streams:
-                sightings = witness.before_repair(stream)
-                period = attendant.transcript.last_count_of(stream)
-                count = Count(
-                    self.ledger, stream, self.streams[stream], sightings, period
-                )
-                figures = count.figures()
-                attendant.log(
-                    f"ledger: {stream} {figures.came_back} of {figures.total}"
-                )
+            if row := self.table.get(stream):
+                figures = self.figures_of(stream, attendant)
+                attendant.log(f"ledger: {stream} {figures}")
                 attendant.figures.append(figures)
                 for problem in figures.compare(row):
                     self.report(stream, problem)
-            elif row and (row.came_back or 0) + (row.kept or 0) != len(
-                self.streams[stream]
-            ):
-                self.report(stream, f"has {len(self.streams[stream])} messages: {row}")
-            elif not row and witness.first_restore_of(stream) < math.inf:
+            elif attendant.witness.first_restore_of(stream) < math.inf:
                 self.report(stream, "was restored, and is not in the table")
+
+    def figures_of(self, stream: str, attendant: Attendant) -> Figures:
+        messages = self.streams[stream]
+        if stream not in self.ledger.streams:
+            # The ballast of a full server has no IDs, and gets no further messages.
+            total = len(messages)
+            return Figures(Bounds(0, total), Bounds(total, total))
+        sightings = attendant.witness.before_repair(stream)
+        period = attendant.transcript.last_count_of(stream)
+        return Count(self.ledger, stream, messages, sightings, period).figures()
 
     async def check_streams(self, remains: dict[str, Remains]) -> None:
         for stream, expected in remains.items():
