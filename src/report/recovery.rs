@@ -32,11 +32,7 @@ pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Dura
 }
 
 /// `error` says why the recovery is not finished.
-pub(crate) fn recovery_json(
-    recovery: &Recovery,
-    error: Option<String>,
-    elapsed: Duration,
-) -> Value {
+pub(crate) fn recovery_json(recovery: &Recovery, error: Option<&str>, elapsed: Duration) -> Value {
     let healthy = recovery.triage.as_ref().filter(|_| error.is_none());
     json!({
         "recovered": error.is_none(),

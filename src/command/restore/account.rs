@@ -61,18 +61,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     if options.restore.dry_run {
         return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
     }
-    let checked = plan.check(account.all_or_nothing);
-    if let Err(error) = checked {
-        if plan.not_restorable.len() > 1 {
-            for (name, reason) in &plan.not_restorable {
-                ui::status(&format!("not restored: {name}: {reason}"));
-            }
-        }
-        return Err(Failure::new(
-            exit_of_refusal(&plan),
-            short_refusal(&plan, error, &options.output),
-        ));
-    }
+    (plan.check(account.all_or_nothing)).map_err(|error| refuse(&plan, error, &options.output))?;
     for note in &plan.notes {
         ui::status(&format!("warning: {note}"));
     }
@@ -102,6 +91,15 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         report_summary("", &summary),
         exit_of_tally(&rows),
     ])))
+}
+
+fn refuse(plan: &AccountPlan, error: BackupError, output: &Output) -> Failure {
+    if plan.not_restorable.len() > 1 {
+        for (name, reason) in &plan.not_restorable {
+            ui::status(&format!("not restored: {name}: {reason}"));
+        }
+    }
+    Failure::new(exit_of_refusal(plan), short_refusal(plan, error, output))
 }
 
 /// Prints the notes and the failures of a restore, each after a prefix. Returns the exit code.

@@ -15,7 +15,7 @@ use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, interruption, unless, worst_exit};
 use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
 use crate::exit::Exit;
-use crate::report::tally::{with_tally_json, with_tally_text};
+use crate::report::tally::{TallyRow, with_tally_json, with_tally_text};
 use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_engine::backup::{
@@ -34,10 +34,8 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let mut restore_options = restore_options(&connection, &options.restore)?;
     restore_options.overrides.config = config;
     restore_options.overrides.rename = options.rename;
-    let source = tokio::select! {
-        source = Source::of_stream(&options.directory, &options.source) => source?,
-        () = stop.clone() => return Err(BackupError::Interrupted.into()),
-    };
+    let opening = Source::of_stream(&options.directory, &options.source);
+    let source = unless(stop.clone(), opening).await?;
     restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
     let (began, repairs) = (Instant::now(), Repairs::begin(&source));
@@ -87,27 +85,36 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     })?;
     summary.elapsed = began.elapsed();
 
-    // A bucket with another name has other subjects, so none of its messages would be recognized.
-    let is_bucket = ["KV_", "OBJ_"]
-        .iter()
-        .any(|prefix| summary.stream.starts_with(prefix));
     let mut rows = Vec::new();
-    if options.restore.ends_with_tally() && (!is_bucket || backup.stream() == summary.stream) {
+    if options.restore.ends_with_tally() && !is_renamed_bucket(backup.stream(), &summary.stream) {
         let counter = repairs.in_account(&connection);
         let counting = counter.count_restore(&summary, &source.path);
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
+    print_summary(&summary, &rows, &source, options.output.json)
+}
+
+/// Such a bucket has other subjects, so a tally would recognize none of its messages.
+fn is_renamed_bucket(saved_name: &str, name: &str) -> bool {
+    name != saved_name
+        && ["KV_", "OBJ_"]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+}
+
+fn print_summary(
+    summary: &RestoreSummary,
+    rows: &[TallyRow],
+    source: &Source,
+    is_json: bool,
+) -> Outcome {
+    let json = || source.add_to(RESTORE_STREAM.add_to(restore_json(summary)));
     print_result(
-        options.output.json,
-        || {
-            with_tally_json(
-                source.add_to(RESTORE_STREAM.add_to(restore_json(&summary))),
-                &rows,
-            )
-        },
-        || with_tally_text(restore_text(&summary), &rows),
+        is_json,
+        || with_tally_json(json(), rows),
+        || with_tally_text(restore_text(summary), rows),
     )?;
-    Ok(worst_exit([report_summary(&summary), exit_of_tally(&rows)]))
+    Ok(worst_exit([report_summary(summary), exit_of_tally(rows)]))
 }
 
 fn report_way_out(

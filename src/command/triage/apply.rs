@@ -48,7 +48,7 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     let outcome = Box::pin(driver.run()).await;
     if arguments.json {
         let error = outcome.as_ref().err().map(Failure::to_string);
-        let result = recovery_json(&driver.recovery, error, driver.file.elapsed());
+        let result = recovery_json(&driver.recovery, error.as_deref(), driver.file.elapsed());
         ui::print(&serde_json::to_string_pretty(&result)?)?;
     }
     outcome.map_err(|failure| {

@@ -44,6 +44,8 @@ pub use account::{
     AccountCounts, AccountFiles, AccountRecord, REPLACED_INFIX, StreamRecord, backups_inside,
 };
 pub use account_streams::{AccountStreams, open_streams};
+#[doc(hidden)]
+pub use assessment::Assessment;
 pub use assessment::{assess, assess_scan};
 pub use backup_files::{BackupFiles, Metadata};
 pub use consumers::{SaveReason, SavedConsumer};

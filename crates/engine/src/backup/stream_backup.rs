@@ -9,7 +9,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{BackupFiles, Resumption, assess};
+use lifeboat_archive::offline::{Assessment, BackupFiles, Resumption, assess, assess_scan};
 use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
 
 /// A verified backup.
@@ -37,10 +37,31 @@ impl StreamBackup {
     /// - [`BackupError::Archive`] if the archive is damaged.
     pub async fn open(path: &Path) -> Result<Self> {
         let path = path.to_owned();
-        run_blocking(move || Self::read(&path)).await?
+        let assess = |files: &BackupFiles| Ok(assess(files, Level::Content, None)?);
+        run_blocking(move || Self::read(&path, assess)).await?
     }
 
-    fn read(path: &Path) -> Result<Self> {
+    /// Like [`Self::open`], for a backup that is only compared. Its records have checksums, so the file is not hashed.
+    pub(crate) async fn open_unhashed(path: &Path) -> Result<Self> {
+        let path = path.to_owned();
+        let assess = |files: &BackupFiles| {
+            let scan = files
+                .archive
+                .as_ref()
+                .map(|archive| archive.scan(Level::Content));
+            Ok(assess_scan(files, scan.transpose()?, Level::Content))
+        };
+        run_blocking(move || Self::read(&path, assess)).await?
+    }
+
+    /// Opens a backup that this process has scanned while it wrote the archive.
+    pub(crate) fn with_scan(path: &Path, scan: Scan) -> Result<Self> {
+        Self::read(path, |files| {
+            Ok(assess_scan(files, Some(scan), Level::Content))
+        })
+    }
+
+    fn read(path: &Path, assess: impl FnOnce(&BackupFiles) -> Result<Assessment>) -> Result<Self> {
         let invalid = |reason: String| BackupError::NotABackup {
             path: path.to_owned(),
             reason,
@@ -49,7 +70,7 @@ impl StreamBackup {
         if let Some(defect) = files.defects.iter().find(|defect| defect.is_damage()) {
             return Err(invalid(defect.to_string()));
         }
-        let assessment = assess(&files, Level::Content, None)?;
+        let assessment = assess(&files)?;
         // A contradiction between the manifest and the files is reported before defects inside the archive.
         let mut defects = assessment.defects.kept().iter();
         if let Some(defect) = defects.find(|defect| defect.kind == DefectKind::Manifest) {

@@ -24,6 +24,7 @@ use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::BackupOptions;
 use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::sizes::learn_from_archive;
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_archive::model::count;
@@ -83,6 +84,20 @@ pub(crate) fn back_up_replaced<'a>(
         } else {
             Vec::new()
         })
+    })
+}
+
+/// Saves a stream to a scratch directory, and opens that without reading it again.
+pub(crate) fn take_snapshot<'a>(
+    connection: &'a Connection,
+    stream: &'a str,
+    target: &'a Path,
+) -> BoxFuture<'a, Result<StreamBackup>> {
+    Box::pin(async move {
+        let (connection, options) = (&connection.for_backup(), BackupOptions::default());
+        let pending =
+            prepare_backup(connection, (stream, &[]), target, options, Arc::new(())).await?;
+        StreamBackup::with_scan(target, pending.rename().await?.into_scan())
     })
 }
 

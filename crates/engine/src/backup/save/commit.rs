@@ -69,6 +69,10 @@ pub(super) struct NamedBackup {
 }
 
 impl NamedBackup {
+    pub(super) fn into_scan(self) -> Scan {
+        self.scan
+    }
+
     /// Makes the name durable. It waits for the disk.
     pub(super) fn conclude(self, target: &Path) -> Result<BackupSummary> {
         self.renamed.sync()?;

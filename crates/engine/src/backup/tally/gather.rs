@@ -14,7 +14,7 @@ use super::result::{Count, SourceKind, Tally};
 use super::source::Source;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::save::backup_stream::back_up_replaced;
+use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
@@ -117,7 +117,7 @@ impl Sources<'_> {
         let mut sources: Vec<_> = self.request.sources.iter().collect();
         sources.sort_by_key(|source| &source.kind);
         for source in sources {
-            match StreamBackup::open(&source.directory).await {
+            match StreamBackup::open_unhashed(&source.directory).await {
                 Ok(backup) => self.opened.push(Source::whole(source.kind.clone(), backup)),
                 Err(error) => self
                     .unread
@@ -219,14 +219,16 @@ impl Sources<'_> {
     /// Two sources of a stream can have the same upstream, so a snapshot can exist already.
     async fn take_snapshot(&self, stream: &str) -> Result<StreamBackup> {
         let directory = self.scratch.join(stream);
-        if !directory.exists() {
-            let missing = back_up_replaced(self.connection, stream, &directory).await?;
-            if let Some(lack) = missing.first() {
-                let reason = format!("the snapshot of {stream} is incomplete: {lack}");
-                return Err(BackupError::InvalidInput(reason));
-            }
+        if directory.exists() {
+            return StreamBackup::open_unhashed(&directory).await;
         }
-        StreamBackup::open(&directory).await
+        let snapshot = take_snapshot(self.connection, stream, &directory).await?;
+        match snapshot.missing.first() {
+            Some(lack) => Err(BackupError::InvalidInput(format!(
+                "the snapshot of {stream} is incomplete: {lack}"
+            ))),
+            None => Ok(snapshot),
+        }
     }
 
     async fn compare_with(self, snapshot: StreamBackup) -> Result<Tally> {
