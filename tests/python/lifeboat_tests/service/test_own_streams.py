@@ -5,7 +5,7 @@ from __future__ import annotations
 import lifeboat_nats
 import nats
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
-from lifeboat_tests.systems.plain import until
+from lifeboat_tests.systems.plain import Plain, until
 
 
 async def test_stream_is_changed_saved_and_restored() -> None:
@@ -74,3 +74,20 @@ async def test_every_replica_is_read_from_its_disk() -> None:
         await drill.finish()
     history = (drill.artifacts / "history.jsonl").read_text()
     assert history.count('"replica-message"') == 3
+
+
+async def test_failback_returns_the_messages_of_a_deleted_stream() -> None:
+    async with lifeboat_nats.drill(nodes=1) as drill:
+        async with await nats.connect(drill.url) as client:
+            shop = Plain("shop", client)
+            await shop.create("ORDERS")
+            await shop.create("STANDBY", mirror={"name": "ORDERS"})
+            payloads = await shop.publish("ORDERS", 20)
+            await shop.wait_for("STANDBY", payloads)
+            await shop.api("STREAM.DELETE.ORDERS")
+            promoted = {"name": "STANDBY", "subjects": ["ORDERS.>"]}
+            await shop.api("STREAM.UPDATE.STANDBY", promoted)
+            payloads += await shop.publish("ORDERS", 1)
+            await shop.create("ORDERS", mirror={"name": "STANDBY"})
+            await shop.wait_for("ORDERS", payloads)
+        await drill.finish()

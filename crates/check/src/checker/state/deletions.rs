@@ -6,6 +6,7 @@ use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::AppRemoval;
 use crate::model::matches;
+use lifeboat_archive::model::config::StreamConfig;
 
 impl<'a> StreamCheck<'a> {
     /// Returns the expected state of an acknowledged message at the end of the drill.
@@ -28,9 +29,18 @@ impl<'a> StreamCheck<'a> {
         {
             None => state,
             Some(_) if state == ExpectedState::Lost => state,
-            Some(deletion) if self.can_undo(deletion) => ExpectedState::Any,
+            Some(deletion) if self.can_undo(deletion) || self.can_copy_back(deletion) => {
+                ExpectedState::Any
+            }
             Some(_) => ExpectedState::Deleted,
         }
+    }
+
+    /// Whether an application has made the stream a copy after a deletion. A failback does that, and the former standby then
+    /// returns the deleted messages.
+    fn can_copy_back(&self, deletion: EventNumber) -> bool {
+        let mut requests = self.stream.requests.iter();
+        requests.any(|(event, config)| *event > deletion && StreamConfig::of(*config).is_copy())
     }
 
     /// Returns the last confirmed purge or deletion that includes a message, and that no restore has to undo.
