@@ -434,6 +434,22 @@ async fn a_lab_ends_if_its_socket_is_deleted() {
 
 #[test]
 #[ignore = "slow"]
+fn a_lab_runs_the_server_of_its_scenario() {
+    let files = Lifeboat::new();
+    let text = "name = 'old'\nabout = 'An old server.'\ncluster = { nodes = 1, server = '2.12.8' }\nexpect.lost = 'nothing'";
+    files.scenario("old.toml", text);
+    let path = files.home.path().join("old.toml");
+    let lab = Lab::up(&["--scenario", path.to_str().unwrap()]);
+    let version = std::env::var("LIFEBOAT_SERVER_VERSION").unwrap_or_else(|_| "2.12.8".into());
+    assert!(
+        lab.up.to_string().contains(&format!("\"{version}\"")),
+        "{}",
+        lab.up
+    );
+}
+
+#[test]
+#[ignore = "slow"]
 fn next_runs_the_planned_steps_of_a_scenario() {
     let lab = Lab::up(&["--scenario", "r3-leader-replaced", "--seed", "7"]);
     let planned = lab.up["planned"].as_array().unwrap().len();

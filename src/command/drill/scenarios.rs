@@ -1,6 +1,6 @@
 //! `drill list`, `drill show` and `drill check`, and what all commands that run drills share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -29,6 +29,7 @@ use crate::report::{
 };
 use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
+use crate::spec::Setup;
 use crate::ui::{self, DrillProgress};
 
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
@@ -91,6 +92,12 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         ui::print(&lines.join("\n"))?;
         for warning in warn_of_host_tools(&scenario.setup) {
             ui::status(&format!("warning: {}: {warning}", scenario.name));
+        }
+        if scenario.setup.lacks_confinement() {
+            ui::status(&format!(
+                "note: {}: its scripts can change all your files and reach all your servers; add `confine = true` at the top of the scenario",
+                scenario.name
+            ));
         }
     }
     Ok(())
@@ -224,6 +231,36 @@ pub(crate) fn run_name(name: &str, round: usize, rounds: usize) -> String {
     } else {
         name.to_owned()
     }
+}
+
+/// Without an option for the server, the scenarios can name its version.
+pub(crate) fn choose_server<'a>(
+    given: &ServerArgs,
+    runtime: &RuntimeArgs,
+    setups: impl IntoIterator<Item = &'a Setup>,
+) -> Result<ServerArgs, Failure> {
+    let mut server = given.clone();
+    if server.server_version.is_some() || server.server_binary.is_some() || runtime.image.is_some()
+    {
+        return Ok(server);
+    }
+    let named = setups.into_iter().filter_map(|setup| {
+        let version = setup.cluster.default_server.as_ref()?;
+        Some((version.to_string(), setup.binary_of(version)))
+    });
+    let mut named: BTreeMap<_, _> = named.collect();
+    if named.len() > 1 {
+        let text = format!(
+            "the scenarios name the servers {}; run them separately, or pass --server-version",
+            named.into_keys().collect::<Vec<_>>().join(" and ")
+        );
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    match named.pop_first() {
+        Some((_, Some(build))) => server.server_binary = Some(build),
+        release => server.server_version = release.map(|(version, _)| version),
+    }
+    Ok(server)
 }
 
 /// Finds the server and the runtime for all drills.

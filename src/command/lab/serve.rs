@@ -7,7 +7,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 
 use crate::cli::LabServe;
-use crate::command::drill::scenarios::find_server;
+use crate::command::drill::scenarios::{choose_server, find_server};
 use crate::command::{Failure, Outcome, interruption};
 use crate::drill::{LabClients, LabPlan};
 use crate::environment::DrillSettings;
@@ -50,9 +50,10 @@ async fn run_lab(
     let mut text = String::new();
     std::io::stdin().read_to_string(&mut text)?;
     let (recorder, planned) = ScenarioRecorder::start(&options.scenario_path, &text)?;
-    let stop = stop.shared();
+    let (stop, setup) = (stop.shared(), recorder.scenario()?.setup);
+    let server = choose_server(&options.server, &options.runtime, [&setup])?;
     let (server, runtime) = tokio::select! {
-        found = find_server(&options.server, &options.runtime) => found?,
+        found = find_server(&server, &options.runtime) => found?,
         () = stop.clone() => return Err(Failure::from(BackupError::Interrupted)),
     };
     let settings = DrillSettings {

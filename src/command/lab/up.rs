@@ -14,8 +14,8 @@ use tokio::time::timeout;
 
 use super::control::progress_text;
 use crate::cli::LabUp;
-use crate::command::drill::scenarios::find_server;
 use crate::command::drill::scenarios::report_old_words;
+use crate::command::drill::scenarios::{choose_server, find_server};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome, interruption};
 use crate::compat::drill_data::documents::lab_status_with_old_keys;
@@ -44,14 +44,15 @@ pub(crate) async fn run(options: LabUp) -> Outcome {
         position: error.position.filter(|_| options.scenario.is_some()),
         ..error
     })?;
-    let stop = stop.shared();
+    let (stop, setup) = (stop.shared(), recorder.scenario()?.setup);
+    let server = choose_server(&options.serve.server, &options.serve.runtime, [&setup])?;
     let (server, runtime) = tokio::select! {
-        found = find_server(&options.serve.server, &options.serve.runtime) => found?,
+        found = find_server(&server, &options.serve.runtime) => found?,
         () = stop.clone() => return Err(Failure::from(BackupError::Interrupted)),
     };
     ui::status(&format!("{server} ({runtime}): {}", server.path.display()));
     let offline = options.serve.server.offline;
-    check_configs(&recorder.scenario()?.setup, &server, offline).await?;
+    check_configs(&setup, &server, offline).await?;
     let log = directory.create_log()?;
     let mut process = Command::new(std::env::current_exe()?)
         .args(["lab", "serve"])

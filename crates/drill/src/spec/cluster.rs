@@ -30,7 +30,7 @@ pub(crate) struct ClusterTable {
     /// Regions and their numbers of nodes, instead of `nodes`: clusters that gateways connect. Their nodes, at most 15 together, are called `REGION-1`, `REGION-2` and so on
     #[serde(default)]
     regions: BTreeMap<At<String>, At<u64>>,
-    /// Server version. For the first cluster, only `drill run` uses it, and `--server-version` takes precedence
+    /// Server version. For the first cluster, only `drill run` and `lab up` use it, and `--server-version` takes precedence
     server: Option<At<ServerVersion>>,
     /// Server versions of single nodes, by node name
     #[serde(default)]
