@@ -74,9 +74,9 @@ type ExecOptions struct {
 
 // Exec runs the step "exec". Run a shell command, such as a script of a runbook.
 //
-// It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and the
-// contexts of the `nats` CLI lead to the cluster of the drill, but a fixed host name
-// still reaches that host. An exit code other than 0 fails the drill.
+// It runs in the directory of the scenario. `NATS_URL` and the contexts of the `nats`
+// CLI lead to the cluster of the drill. Without `confine`, a fixed path or host name
+// still reaches the real one. An exit code other than 0 fails the drill.
 //
 // command: Command for `sh -c`.
 func (d *Drill) Exec(command string, options ...ExecOptions) {

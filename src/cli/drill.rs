@@ -194,6 +194,9 @@ pub(crate) struct DrillRun {
     /// Accept that drills with matching names are skipped, such as '*'; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = super::shared::pattern)]
     pub allow_skipped: Vec<glob::Pattern>,
+    /// Run the scripts of a scenario with `confine` although this kernel can't confine them
+    #[arg(long)]
+    pub allow_unconfined: bool,
     /// Directory for the artifacts
     #[arg(long, value_name = "DIR", default_value = "lifeboat-runs")]
     pub artifacts: PathBuf,

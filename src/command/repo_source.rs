@@ -14,6 +14,7 @@ use time::macros::format_description;
 use super::Failure;
 use super::repo_place::{StreamPlace, open_system};
 use crate::cli::FromRepo;
+use crate::environment::DrillServers;
 use crate::exit::Exit;
 use crate::report::{moments_text, system_point_json, system_point_text};
 use crate::ui;
@@ -152,7 +153,7 @@ impl Source {
         let format =
             format_description!("[year][month][day]-[hour][minute][second].[subsecond digits:3]");
         let now = OffsetDateTime::now_utc().format(format).unwrap_or_default();
-        std::path::absolute(format!("lifeboat-replaced-{now}")).ok()
+        std::path::absolute(lasting_directory().join(format!("lifeboat-replaced-{now}"))).ok()
     }
 
     /// Names a directory for the user. That of an exported point is about to be removed.
@@ -312,6 +313,11 @@ async fn announce_choice(
     }
 
     Ok(())
+}
+
+/// Returns where a command leaves files for the user. The script of a confined drill may not write to its current directory.
+pub(super) fn lasting_directory() -> PathBuf {
+    DrillServers::writable_directory().unwrap_or_else(|| PathBuf::from("."))
 }
 
 pub(super) fn work_directory(chosen: Option<&Path>) -> PathBuf {

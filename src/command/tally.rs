@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use time::OffsetDateTime;
 
-use super::repo_source::Source;
+use super::repo_source::{Source, lasting_directory};
 use super::worst_exit;
 use crate::exit::Exit;
 use crate::report::tally::TallyRow;
@@ -93,7 +93,7 @@ impl Counter<'_> {
             beginning: replaced.map_or(Beginning::Absent, |_| Beginning::Replaced),
             began_ns: self.repairs.began_ns,
             republication: None,
-            work_directory: work_directory.unwrap_or(Path::new(".")),
+            work_directory: &work_directory.map_or_else(lasting_directory, Path::to_owned),
         };
         self.count(request).await
     }

@@ -224,6 +224,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case("result-3", "rolled-back", "fail", "lost-suffix")]
 #[case("result-3", "restarted", "inconclusive", "changed no stream")]
 #[case("result-4", "runbook", "fail", "user restore lacks the permission")]
+#[case("history-6", "confined", "inconclusive", "kept it from writing")]
 #[case("result-4", "service", "fail", "1 never stored")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
@@ -659,28 +660,28 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 }
 
 #[rstest]
-#[case::scenario("newer.toml", "format = 5\nsteps = 1", "drill check newer.toml")]
-#[case::scenario_of_a_lab("newer.toml", "format = 5", "lab up --scenario newer.toml")]
+#[case::scenario("newer.toml", "format = 6\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 6", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":6,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":7,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":5}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
-#[case::matrix("matrix.json", "{\"format\":5,\"servers\":[],\"rows\":[]}", "report .")]
-#[case::earlier_matrix("matrix.json", "{\"format\":5}", "maintain merge . --against .")]
+#[case::matrix("matrix.json", "{\"format\":6,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":6}", "maintain merge . --against .")]
 #[case::record(
     "record.json",
-    "{\"format\":5}",
+    "{\"format\":6}",
     "maintain merge . --record record.json"
 )]
 #[case::runs("results.jsonl", "{\"format\":5}\n", "maintain merge .")]
 #[case::reported_runs("results.jsonl", "{\"format\":5}\n", "report .")]
-#[case::exploration("exploration.json", "{\"format\":5}", "report .")]
+#[case::exploration("exploration.json", "{\"format\":6}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
-    "{\"format\":5}",
+    "{\"format\":6}",
     "drill explore --out . --drills 1"
 )]
 fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
@@ -689,9 +690,10 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "history.jsonl" => 6,
+        "history.jsonl" => 7,
         "restore-test.json" => 3,
-        _ => 5,
+        "result.json" | "results.jsonl" => 5,
+        _ => 6,
     };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {

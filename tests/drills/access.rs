@@ -152,9 +152,15 @@ fn tls_is_required(#[case] script: &str, #[case] reason: &str) {
 
 /// Writes a credentials file whose user may not publish to a subject.
 fn write_credentials(lifeboat: &Lifeboat, file: &str, denied: &str) {
-    let (account, user) = (KeyPair::new_account(), KeyPair::new_user());
     let rules = json!({ "pub": { "allow": [">"], "deny": [denied] }, "sub": {}, "resp": { "max": 1, "ttl": 0 } });
-    let claims = json!({ "iss": account.public_key(), "sub": user.public_key(), "name": "nightly", "nats": rules });
+    write_jwt(lifeboat, file, json!({ "nats": rules }));
+}
+
+fn write_jwt(lifeboat: &Lifeboat, file: &str, mut claims: Value) {
+    let (account, user) = (KeyPair::new_account(), KeyPair::new_user());
+    claims["iss"] = account.public_key().into();
+    claims["sub"] = user.public_key().into();
+    claims["name"] = "nightly".into();
     let jwt = [json!({ "typ": "JWT" }), claims, json!("signature")]
         .map(|part| BASE64.encode(part.to_string()))
         .join(".");
@@ -200,6 +206,56 @@ fn the_permissions_of_a_jwt_apply(
         &run(&lifeboat, &drill(&lifeboat, lines, "", script), code),
         text,
     );
+}
+
+#[rstest]
+#[case::expired(json!({ "exp": 1 }), "has expired")]
+#[case::only_websockets(json!({ "nats": { "allowed_connection_types": ["WEBSOCKET"] } }), "lacks STANDARD")]
+fn a_jwt_that_production_refuses_is_refused(
+    #[case] claims: Value,
+    #[case] reason: &str,
+    #[values(("", "save --creds old.creds"), (", user = 'old'", "save"))] call: (&str, &str),
+) {
+    let (lifeboat, (fields, script)) = (Lifeboat::new(), call);
+    write_jwt(&lifeboat, "old.creds", claims);
+    let scenario = drill(
+        &lifeboat,
+        "cluster.credentials = ['old.creds']",
+        fields,
+        script,
+    );
+    expect_text(&run(&lifeboat, &scenario, 10)["cause"]["reasons"], reason);
+}
+
+#[rstest]
+#[case::no_users("max_payload: 1MB", "", 0)]
+#[case::users(USERS, "", 10)]
+#[case::fallback_of_the_handshake(
+    "tls { handshake_first: auto }",
+    r#"save --tlsfirst; exec 3<>/dev/tcp/127.0.0.1/${NATS_URL##*:}; read -t 5 -r line <&3; exit"#,
+    0
+)]
+fn a_plain_client_is_admitted_as_in_production(
+    #[case] config: &str,
+    #[case] start: &str,
+    #[case] code: i32,
+) {
+    let lifeboat = Lifeboat::new();
+    lifeboat.scenario("nats.conf", config);
+    let ping = r#"exec 3<>/dev/tcp/127.0.0.1/${NATS_URL##*:}
+        printf 'CONNECT {"verbose":false}\r\nPING\r\n' >&3
+        timeout 10 grep -qm1 PONG <&3"#;
+    lifeboat.scenario(
+        "client.sh",
+        &format!("set -e\nsave() {{ {SAVE} \"$@\"; }}\n{start}\n{ping}\n"),
+    );
+    let scenario = drill(
+        &lifeboat,
+        "cluster.config = 'nats.conf'",
+        "",
+        "bash client.sh",
+    );
+    run(&lifeboat, &scenario, code);
 }
 
 #[rstest]

@@ -17,6 +17,22 @@ fn generated_drills_agree_with_a_real_loss(#[case] runbooks: &str) {
     run_python(&format!("runbooks.run {runbooks}"));
 }
 
+#[cfg(target_os = "linux")]
+#[rstest]
+#[case("confined")]
+#[case("unconfined")]
+#[case("unsupported")]
+fn careless_scripts_do_harm_only_without_confinement(#[case] case: &str) {
+    run_python(&format!("runbooks.careless {case}"));
+}
+
+mod needs_root {
+    #[test]
+    fn careless_scripts_of_an_ordinary_user_are_confined() {
+        super::run_python("runbooks.careless unprivileged");
+    }
+}
+
 const HIDDEN_ERROR: &str = r#"
 name = "ours"
 about = "The disk is lost."

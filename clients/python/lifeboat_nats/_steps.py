@@ -88,9 +88,9 @@ class Steps(ABC):
     ) -> None:
         """Run a shell command, such as a script of a runbook.
 
-        It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and
-        the contexts of the `nats` CLI lead to the cluster of the drill, but a fixed
-        host name still reaches that host. An exit code other than 0 fails the drill.
+        It runs in the directory of the scenario. `NATS_URL` and the contexts of the
+        `nats` CLI lead to the cluster of the drill. Without `confine`, a fixed path or
+        host name still reaches the real one. An exit code other than 0 fails the drill.
 
         :param command: Command for `sh -c`.
 

@@ -13,8 +13,8 @@ pub const KEY: &str = "format";
 /// The newest format of scenarios, matrices and explorations. Format 2 adds the comparison of the account,
 /// with its events and findings, and the bounds of known failures. Format 3 adds the steps for consumers, random drills of
 /// subjects, and the release of each run in a track record. Format 4 adds lists of versions in known failures, the
-/// skipped drills of a matrix, `delivery`, and the faults of clients.
-pub const NEWEST: u64 = 4;
+/// skipped drills of a matrix, `delivery`, and the faults of clients. Format 5 adds `confine`.
+pub const NEWEST: u64 = 5;
 
 /// The newest format of the results of drills, also as lines of a matrix. Format 3 adds `lifeboat`, and format 4 `delivery`.
 pub const NEWEST_RESULT: u64 = 4;

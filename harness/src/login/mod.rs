@@ -157,12 +157,20 @@ impl ProxyLogin {
     /// Sends `info` to a client, and reads its `CONNECT`. Returns the client, and the fields of that.
     pub(crate) async fn greet<'a>(
         &self,
-        client: Client<'a>,
+        mut client: Client<'a>,
         info: &[u8],
     ) -> Result<(Client<'a>, Map<String, Value>), LoginProblem> {
         in_time(async {
+            let is_silent = match self.tls.as_ref().and_then(|tls| tls.fallback) {
+                Some(fallback) => {
+                    (tokio::time::timeout(fallback, client.first_byte()).await).is_err()
+                }
+                None => false,
+            };
             let mut client = match &self.tls {
-                Some(tls) if tls.is_first => start_tls(client, tls).await?.send(info).await,
+                Some(tls) if tls.is_first && !is_silent => {
+                    start_tls(client, tls).await?.send(info).await
+                }
                 Some(tls) => start_tls(client.send(info).await, tls).await?,
                 None => client.send(info).await,
             };

@@ -1,6 +1,7 @@
 //! The certificate with which proxies end the TLS of their clients.
 
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, io};
 
 use tokio_rustls::TlsAcceptor;
@@ -21,6 +22,8 @@ pub struct ProxyTls {
     pub(super) acceptor: TlsAcceptor,
     pub(super) host: &'static str,
     pub(super) is_first: bool,
+    /// How long it waits for that handshake before it greets like another server.
+    pub(super) fallback: Option<Duration>,
 }
 
 impl ProxyTls {
@@ -51,6 +54,7 @@ impl ProxyTls {
             acceptor: Arc::new(config.map_err(io::Error::other)?).into(),
             host,
             is_first: false,
+            fallback: None,
         })
     }
 
@@ -75,6 +79,14 @@ impl ProxyTls {
     pub fn handshake_first(mut self) -> Self {
         self.is_first = true;
         self
+    }
+
+    /// Like [`Self::handshake_first`], and greets a client that has been silent for this time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn handshake_first_or_after(mut self, fallback: Duration) -> Self {
+        self.fallback = Some(fallback);
+        self.handshake_first()
     }
 }
 

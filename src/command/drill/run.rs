@@ -1,6 +1,6 @@
 //! `drill run`
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
@@ -9,10 +9,10 @@ use lifeboat_harness::{Runtime, ServerBinary, ServerSource};
 use lifeboat_kubernetes::Context;
 
 use super::kubernetes;
-use super::scenarios::{Runner, exit_of, find_server, print_runs, run_name, select};
+use super::scenarios::{Runner, choose_server, exit_of, find_server, print_runs, run_name, select};
 use super::selection::{Selection, announce, exit_with_skipped, unfinished};
 use crate::checker::RunRecord;
-use crate::cli::{DrillRun, ServerArgs};
+use crate::cli::DrillRun;
 use crate::command::interrupt::interruption;
 use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::command::{Failure, Outcome};
@@ -53,39 +53,11 @@ async fn find_servers(options: &DrillRun, sources: &[Source]) -> Result<Servers,
             "--kube-context needs --runtime kubernetes",
         ));
     }
-    let (server, runtime) =
-        find_server(&choose_server(options, sources)?, &options.runtime).await?;
+    let setups = sources.iter().map(|source| &source.scenario.setup);
+    let server = choose_server(&options.server, &options.runtime, setups)?;
+    let (server, runtime) = find_server(&server, &options.runtime).await?;
     ui::status(&format!("{server}: {}", server.path.display()));
     Ok(Servers::Local(server, runtime))
-}
-
-/// Without an option for the server, the scenarios can name its version.
-fn choose_server(options: &DrillRun, sources: &[Source]) -> Result<ServerArgs, Failure> {
-    let mut server = options.server.clone();
-    if server.server_version.is_some()
-        || server.server_binary.is_some()
-        || options.runtime.image.is_some()
-    {
-        return Ok(server);
-    }
-    let named = sources.iter().filter_map(|source| {
-        let setup = &source.scenario.setup;
-        let version = setup.cluster.default_server.as_ref()?;
-        Some((version.to_string(), setup.binary_of(version)))
-    });
-    let mut named = BTreeMap::from_iter(named);
-    if named.len() > 1 {
-        let text = format!(
-            "the scenarios name the servers {}; run them separately, or pass --server-version",
-            Vec::from_iter(named.into_keys()).join(" and ")
-        );
-        return Err(Failure::new(Exit::Usage, text));
-    }
-    match named.pop_first() {
-        Some((_, Some(build))) => server.server_binary = Some(build),
-        release => server.server_version = release.map(|(version, _)| version),
-    }
-    Ok(server)
 }
 
 /// Leaves out the drills that can't run, and checks the others. Returns what to report of each drill if it lacks runs.
@@ -138,6 +110,9 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
     let mut interrupted = pin!(interruption());
     let interruption = || Failure::from(BackupError::Interrupted);
     let mut sources = select(&options.scenarios, Source::is_core)?;
+    for source in sources.iter_mut().filter(|_| options.allow_unconfined) {
+        source.scenario.setup.allow_unconfined();
+    }
     let servers = tokio::select! {
         found = find_servers(&options, &sources) => found?,
         () = &mut interrupted => return Err(interruption()),

@@ -10,8 +10,8 @@ use super::access::StarterAccess;
 use super::capacity::{Capacity, Placed, StoreLimits};
 use super::files::{StarterFile, read_streams};
 use super::parts::{
-    back_up, lose, recover, replace_victim, run, step, stop_publishers, wait_for_replicated,
-    wait_ready, workload_and_steps,
+    CONFINE, back_up, lose, recover, replace_victim, run, step, stop_publishers,
+    wait_for_replicated, wait_ready, workload_and_steps,
 };
 use crate::spec::{Diagnostic, StreamSpec};
 
@@ -214,7 +214,7 @@ impl Drills<'_> {
         } = drill;
         let definitions = Value::from(self.system.definitions.clone());
         let mut parts = vec![format!(
-            "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\ndefinitions = {definitions}\n{}",
+            "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\ndefinitions = {definitions}\n{CONFINE}{}",
             self.system.access.context_lines()
         )];
         if !drill.placement.is_empty() {

@@ -9,6 +9,8 @@ use crate::spec::StreamSpec;
 /// Messages per second of all streams together, so that a small machine keeps up.
 const TOTAL_RATE: usize = 500;
 
+pub(super) const CONFINE: &str = "# Scripts may write only below $LIFEBOAT_WORK and $TMPDIR, and connect only to the drill.\nconfine = true\n";
+
 pub(super) fn step(comment: &str, text: &str) -> String {
     match comment {
         "" => format!("[[step]]\n{text}\n"),

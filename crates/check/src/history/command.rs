@@ -36,6 +36,10 @@ pub enum Clue {
         name: String,
         account: String,
     },
+    BarredUser {
+        name: String,
+        bar: Bar,
+    },
     NoLogin,
     NoTls,
     TlsFailed {
@@ -63,6 +67,11 @@ pub enum Clue {
     },
     /// A wrapper refused a call that named servers outside of the drill.
     OtherServer,
+    /// The kernel denied an access. `setting` is the line of the scenario that would allow it.
+    Confined {
+        barrier: Barrier,
+        setting: Option<String>,
+    },
     NeverConnected,
     HiddenTool {
         name: String,
@@ -71,6 +80,64 @@ pub enum Clue {
     AbsentFile {
         path: String,
     },
+}
+
+/// Why servers refuse a user that they know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Bar {
+    Expired,
+    ConnectionType,
+}
+
+/// What a confined command could not reach, as far as its output shows.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Barrier {
+    Path(String),
+    Address(String),
+    /// A process that the command has not started.
+    Process,
+    Unknown,
+}
+
+impl Clue {
+    /// Whether the servers turned the command, or one of its requests, away.
+    pub fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::UnknownUser { .. }
+                | Self::UserOfOtherAccount { .. }
+                | Self::BarredUser { .. }
+                | Self::NoLogin
+                | Self::NoTls
+                | Self::TlsFailed { .. }
+                | Self::Denied { .. }
+                | Self::ChunkWithoutResponders
+        )
+    }
+}
+
+impl Barrier {
+    pub fn describe(&self, setting: Option<&str>) -> String {
+        let setting = setting.unwrap_or_default();
+        match self {
+            Self::Path(path) => format!(
+                "the drill kept it from writing to {path}; let it write below $LIFEBOAT_WORK, or if a drill may change that place, set `{setting}`"
+            ),
+            Self::Address(address) => format!(
+                "the drill kept it from connecting to {address}; let it use $NATS_URL, or if a drill may reach that port on any host, set `{setting}`"
+            ),
+            Self::Process => String::from(
+                "the drill kept it from signalling other processes; use steps such as `stop` and `stop_app` instead",
+            ),
+            Self::Unknown => String::from(
+                "an access was denied, and the output does not say which; scripts may write only below $LIFEBOAT_WORK and connect only to the drill, unless you set `confine = { write = [\"PATH\"], ports = [PORT] }`",
+            ),
+        }
+    }
 }
 
 /// A permission that a server has refused, with its subject.

@@ -21,7 +21,7 @@ use crate::format::check_format_up_to;
 use lifeboat_archive::files;
 
 /// The newest format of histories. `docs/reference/formats.md` says what each one has added.
-const FORMAT: u64 = 5;
+const FORMAT: u64 = 6;
 /// Frequent events are written in batches of this size.
 const BUFFER_BYTES: usize = 256 << 10;
 /// After this many lines, the events of messages are packed.

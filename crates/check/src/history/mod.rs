@@ -46,6 +46,6 @@ pub use timed_event::TimedEvent;
 pub use {
     app::{AppReset, NO_RESPONDERS},
     cluster::{ClusterState, GroupName, ReplicaReport, Shortfall},
-    command::{Clue, CommandRecord, Denial},
+    command::{Bar, Barrier, Clue, CommandRecord, Denial},
     service::ServiceFact,
 };

@@ -49,7 +49,9 @@ impl Certificates {
         if rules.verifies_clients {
             server = server.verify_clients(authority.pem().as_bytes())?;
         }
-        if rules.is_first {
+        if let Some(fallback) = rules.fallback {
+            server = server.handshake_first_or_after(fallback);
+        } else if rules.is_first {
             server = server.handshake_first();
         }
         Ok(Self {

@@ -1,15 +1,20 @@
 //! Reads the users and the TLS of a server configuration. Servers ignore the case of keys, and accept several names for some.
 
 use std::path::Path;
+use std::time::Duration;
 
 use lifeboat_archive::model::SubjectPattern;
 use lifeboat_harness::ConfigError;
 use lifeboat_harness::observed::read_config;
 use serde_json::Value;
 
+use crate::history::Bar;
+
 /// The account of the users outside of `accounts`.
 const GLOBAL: &str = "$G";
 const DEFAULT_SYSTEM: &str = "$SYS";
+/// That of servers with `handshake_first: auto`.
+const AUTO_FALLBACK: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Account {
@@ -25,12 +30,15 @@ pub struct TlsRules {
     pub(crate) verifies_clients: bool,
     /// Whether the handshake precedes the greeting.
     pub(crate) is_first: bool,
+    /// After this time without a handshake, the greeting comes first after all.
+    pub(crate) fallback: Option<Duration>,
 }
 
 pub(super) struct ConfiguredUser {
     pub(super) name: String,
     pub(super) account: Account,
     pub(super) permissions: Option<Value>,
+    pub(super) bar: Option<Bar>,
 }
 
 #[derive(Default)]
@@ -38,6 +46,7 @@ pub(super) struct ConfiguredAccess {
     pub(super) users: Vec<ConfiguredUser>,
     pub(super) is_complete: bool,
     pub(super) anonymous: Option<String>,
+    pub(super) needs_no_login: bool,
     pub(super) system_account: Option<String>,
     pub(super) tls: Option<TlsRules>,
 }
@@ -66,6 +75,11 @@ impl ConfiguredAccess {
             .any(|keys| entry(authorization, keys).is_some());
         let is_readable = entries.iter().all(Option::is_some);
         let mut users = Vec::from_iter(entries.into_iter().flatten());
+        let needs_no_login = is_readable
+            && !has_other_logins
+            && entry(&config, "operator operators").is_none()
+            && streams_account == Some(GLOBAL)
+            && users.iter().all(|user| user.account == Account::System);
         // If the account of the streams is unknown, any user can belong to it.
         users.retain(|user| streams_account.is_some() || user.account == Account::System);
         Ok(Self {
@@ -73,6 +87,7 @@ impl ConfiguredAccess {
                 && !has_other_logins
                 && users.iter().any(|user| user.account == Account::Streams),
             users,
+            needs_no_login,
             anonymous: text(&config, "no_auth_user"),
             system_account,
             tls: tls_rules(&config),
@@ -132,6 +147,10 @@ fn users_of(block: &Value, account: &Account) -> Vec<Option<ConfiguredUser>> {
             name,
             account: account.clone(),
             permissions: permissions.cloned(),
+            bar: bar_of_types(field(
+                user,
+                "allowed_connection_types connection_types clients",
+            )),
         })
     };
     match entry(block, "users") {
@@ -150,6 +169,16 @@ fn users_of(block: &Value, account: &Account) -> Vec<Option<ConfiguredUser>> {
         // Servers apply no permissions to a single `user`.
         None => Vec::from_iter(entry(block, "user username").map(|_| user(block, None))),
     }
+}
+
+/// Scripts connect as standard clients. An empty list allows all types.
+pub(super) fn bar_of_types(allowed: &Value) -> Option<Bar> {
+    let types = allowed
+        .as_array()
+        .map_or(std::slice::from_ref(allowed), Vec::as_slice);
+    let types: Vec<_> = types.iter().filter_map(Value::as_str).collect();
+    let is_standard = |name: &&str| name.eq_ignore_ascii_case("standard");
+    (!types.is_empty() && !types.iter().any(is_standard)).then_some(Bar::ConnectionType)
 }
 
 pub(super) fn may_publish(permissions: &Value, subject: &str) -> bool {
@@ -182,9 +211,16 @@ fn has_unknown_value(value: &Value) -> bool {
 
 fn tls_rules(config: &Value) -> Option<TlsRules> {
     let tls = entry(config, "tls").filter(|_| *field(config, "allow_non_tls") != true)?;
+    let order = field(tls, "handshake_first first immediate");
+    let text = order.as_str().unwrap_or_default().to_lowercase();
+    let fallback = match &*text {
+        "auto" | "auto_fallback" => Some(AUTO_FALLBACK),
+        duration => humantime::parse_duration(duration).ok(),
+    };
     Some(TlsRules {
         verifies_clients: *field(tls, "verify") == true || *field(tls, "verify_and_map") == true,
-        is_first: *field(tls, "handshake_first first immediate") == true,
+        is_first: *order == true || ["true", "on"].contains(&&*text) || fallback.is_some(),
+        fallback: fallback.filter(|fallback| !fallback.is_zero()),
     })
 }
 
@@ -242,6 +278,34 @@ mod tests {
         ];
         assert_eq!(Vec::from_iter(users), expected);
         assert!(access.is_complete);
+    }
+
+    #[rstest::rstest]
+    #[case("max_payload: 1MB", true)]
+    #[case("accounts { $SYS { users: [{ user: admin }] } }", true)]
+    #[case("authorization { token: t }", false)]
+    #[case("authorization { user: a }", false)]
+    #[case("operator: op.jwt", false)]
+    fn servers_without_users_need_no_login(#[case] config: &str, #[case] expected: bool) {
+        assert_eq!(read(config).needs_no_login, expected);
+    }
+
+    #[rstest::rstest]
+    #[case("true", true, None)]
+    #[case("\"On\"", true, None)]
+    #[case("\"auto\"", true, Some(50))]
+    #[case("\"300ms\"", true, Some(300))]
+    #[case("\"off\"", false, None)]
+    fn handshake_first_has_several_forms(
+        #[case] value: &str,
+        #[case] is_first: bool,
+        #[case] fallback_ms: Option<u64>,
+    ) {
+        let rules = read(&format!("tls {{ handshake_first: {value} }}"))
+            .tls
+            .unwrap();
+        let fallback = fallback_ms.map(Duration::from_millis);
+        assert_eq!((rules.is_first, rules.fallback), (is_first, fallback));
     }
 
     #[rstest::rstest]

@@ -7,6 +7,9 @@ use lifeboat_archive::model::decode_text;
 use lifeboat_engine::jetstream::Jwt;
 use serde_json::{Map, Value, json};
 
+use super::config::bar_of_types;
+use crate::history::Bar;
+
 /// Reads a credentials file, or a file with only its JWT.
 pub fn read_jwt(path: &Path) -> Result<Jwt, String> {
     let content =
@@ -15,6 +18,12 @@ pub fn read_jwt(path: &Path) -> Result<Jwt, String> {
     text.split_whitespace().find_map(Jwt::of_user).ok_or_else(|| {
         format!("{} has no JWT of a user; expected a credentials file, as `nsc generate creds` writes it", path.display())
     })
+}
+
+/// Says why servers refuse the user of a JWT, whatever it does.
+pub(crate) fn bar_of(jwt: &Jwt) -> Option<Bar> {
+    let expired = jwt.is_expired.then_some(Bar::Expired);
+    expired.or_else(|| bar_of_types(&jwt.content["allowed_connection_types"]))
 }
 
 /// Returns them in the form of a server configuration.

@@ -14,11 +14,12 @@ use lifeboat_engine::jetstream::Jwt;
 use lifeboat_harness::observed::ExtraUser;
 use lifeboat_harness::{ConfigError, Credentials};
 
+use crate::history::Bar;
 pub(crate) use certificates::Certificates;
 pub use config::{Account, TlsRules, account_of_login};
 use config::{ConfiguredAccess, ConfiguredUser};
-pub(crate) use jwt::permissions_of;
 pub use jwt::read_jwt;
+pub(crate) use jwt::{bar_of, permissions_of};
 pub use scripts::{MAX_SCRIPTS, Scripts};
 
 /// The users and the TLS of production.
@@ -31,6 +32,8 @@ pub struct Access {
     pub(crate) is_complete: bool,
     /// The user of clients without a login.
     pub(crate) anonymous: Option<String>,
+    /// Whether production admits any client without a login, because its streams have no users.
+    pub(crate) needs_no_login: bool,
     pub tls: Option<TlsRules>,
     /// The account of the streams in the drill.
     account: String,
@@ -48,6 +51,8 @@ pub struct User {
     /// Whether its permissions are unknown, because they belong to its signing key.
     pub(crate) is_scoped: bool,
     pub account: Account,
+    /// Why production refuses its scripts.
+    pub(crate) bar: Option<Bar>,
     /// The user on the servers of the drill.
     stand_in: ExtraUser,
 }
@@ -67,6 +72,7 @@ impl User {
                 .all(|request| config::may_publish(permissions, &format!("$JS.{request}")))
         };
         self.account == Account::Streams
+            && self.bar.is_none()
             && self.stand_in.permissions.as_ref().is_none_or(allows_all)
     }
 
@@ -87,6 +93,7 @@ impl Access {
             substitute: None,
             is_complete: configured.is_complete,
             anonymous: configured.anonymous,
+            needs_no_login: configured.needs_no_login,
             tls: configured.tls,
             account: account.to_owned(),
             system_account: configured.system_account,
@@ -124,6 +131,7 @@ impl Access {
             name: name.clone(),
             account,
             permissions: permissions_of(&claims),
+            bar: bar_of(&claims),
         };
         self.add(user, Some(&claims));
         Ok(name)
@@ -158,6 +166,7 @@ impl Access {
             key: jwt.map(|jwt| jwt.key.clone()),
             is_scoped: jwt.is_some_and(|jwt| jwt.is_scoped),
             account: user.account,
+            bar: user.bar,
             stand_in,
         });
     }
@@ -184,6 +193,13 @@ impl Access {
 
     pub(crate) fn logins(&self) -> impl Iterator<Item = &Credentials> {
         self.stand_ins().map(|user| &user.login)
+    }
+
+    /// Finds a user that production refuses, also by the name of its stand-in.
+    pub(crate) fn find_barred(&self, name: &str) -> Option<(&User, Bar)> {
+        let standing_in = || self.users().find(|user| user.login().user == name);
+        let user = self.find(name).or_else(standing_in)?;
+        Some((user, user.bar?))
     }
 
     pub(crate) fn has_permissions(&self) -> bool {

@@ -18,7 +18,7 @@ use super::{final_read, replica_read_api, replica_read_disk};
 use crate::environment::{
     Artifacts, ClientKind, ClientSet, Clients, Clusters, ConfiguredSetup, DrillContext,
     DrillSettings, LoadCounters, ProgressListener, Publisher, Recorder, RunningWorkload, Servers,
-    create_streams,
+    check_confinement, create_streams,
 };
 use crate::history::{Event, HistoryWriter};
 use crate::scenario::{Scenario, Source};
@@ -87,6 +87,9 @@ impl Stage<'_> {
                 // `drill run` prints them once for all its drills.
                 false => self.history.record(Event::Remark { text }),
             }
+        }
+        if let Some(text) = check_confinement(setup)? {
+            self.note(text);
         }
         let upgrades = &self.scenario.effects.servers;
         let servers = Servers::find(setup, upgrades, settings).await?;

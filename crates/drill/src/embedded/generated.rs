@@ -39,9 +39,9 @@ impl RunningDrill {
 
     /// Run a shell command, such as a script of a runbook.
     ///
-    /// It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and
-    /// the contexts of the `nats` CLI lead to the cluster of the drill, but a fixed
-    /// host name still reaches that host. An exit code other than 0 fails the drill.
+    /// It runs in the directory of the scenario. `NATS_URL` and the contexts of the
+    /// `nats` CLI lead to the cluster of the drill. Without `confine`, a fixed path or
+    /// host name still reaches the real one. An exit code other than 0 fails the drill.
     ///
     /// `command`: Command for `sh -c`.
     pub async fn exec(&mut self, command: &str) -> Result {
@@ -50,9 +50,9 @@ impl RunningDrill {
 
     /// Run a shell command, such as a script of a runbook.
     ///
-    /// It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and
-    /// the contexts of the `nats` CLI lead to the cluster of the drill, but a fixed
-    /// host name still reaches that host. An exit code other than 0 fails the drill.
+    /// It runs in the directory of the scenario. `NATS_URL` and the contexts of the
+    /// `nats` CLI lead to the cluster of the drill. Without `confine`, a fixed path or
+    /// host name still reaches the real one. An exit code other than 0 fails the drill.
     ///
     /// `command`: Command for `sh -c`.
     pub async fn exec_with(&mut self, command: &str, options: ExecOptions) -> Result {

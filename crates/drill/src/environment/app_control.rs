@@ -81,6 +81,7 @@ impl DrillContext<'_> {
         let paths = Vec::from_iter(authority.map(|path| (String::from("NATS_CA"), path.clone())));
         let label = format!("app-{name}");
         let command = self.start_command(&Launch {
+            is_script: false,
             label: &label,
             command: &spec.command_spec(),
             addresses: &self.addresses_of_app(app.urls()),

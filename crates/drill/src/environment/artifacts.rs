@@ -13,6 +13,8 @@ use crate::spec::{DEFINITIONS_COPY, Setup};
 use lifeboat_check::format::as_result;
 
 const MONITORING: &str = "monitoring";
+/// No stream has a dot in its name.
+const LENT_STORES: &str = "exec.d";
 
 #[derive(Debug, thiserror::Error)]
 #[error("can't write {}: {source}", path.display())]
@@ -118,14 +120,30 @@ impl Artifacts {
         self.root.join("work")
     }
 
+    /// `TMPDIR` of confined commands.
+    pub(super) fn temporary(&self) -> PathBuf {
+        self.root.join("tmp")
+    }
+
+    /// The directories that a confined command may write to. The history and the logs are not among them.
+    pub(super) fn directories_of_scripts(&self) -> [PathBuf; 4] {
+        let (backups, stores) = (self.root.join("backups"), self.root.join("stores"));
+        [
+            self.work(),
+            self.temporary(),
+            backups,
+            stores.join(LENT_STORES),
+        ]
+    }
+
     /// A copy of part of a node's store, to read it.
     pub(crate) fn store(&self, name: &str, node: &str) -> PathBuf {
         self.root.join("stores").join(name).join(node)
     }
 
-    /// A copy of a node's store, for a command. No stream has a dot in its name.
+    /// A copy of a node's store, for a command.
     pub(super) fn lent_store(&self, node: &str) -> PathBuf {
-        self.store("exec.d", node)
+        self.store(LENT_STORES, node)
     }
 
     /// A copy of a node's disk, to roll back to.
@@ -161,7 +179,7 @@ impl Artifacts {
             return Ok(());
         }
         let monitoring = (record.result() == TestResult::Pass).then_some(MONITORING);
-        for name in ["stores", "backups", "repository", "copies", "work"]
+        for name in ["stores", "backups", "repository", "copies", "work", "tmp"]
             .into_iter()
             .chain(monitoring)
         {

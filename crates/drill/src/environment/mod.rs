@@ -49,7 +49,7 @@ pub(crate) use background_transfers::{Transfer, TransferResult};
 pub(crate) use backups::restore_options;
 pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, upstream_in_first_cluster};
 pub use commands::{CliContext, DrillServers, write_contexts};
-pub(crate) use commands::{Launch, RunningCommand};
+pub(crate) use commands::{Launch, RunningCommand, check_confinement};
 pub use config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 

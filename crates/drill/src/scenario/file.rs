@@ -10,9 +10,9 @@ use serde::Deserialize;
 
 use super::upgrade::Upgraded;
 use crate::spec::{
-    AppTable, At, ClusterTable, ContextEntry, Definitions, Effects, ExpectTable, Expectations,
-    MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError, StreamSpec, StreamTable,
-    WorkloadTable, resolve_contexts, resolve_streams,
+    AppTable, At, ClusterTable, ConfineEntry, Confinement, ContextEntry, Definitions, Effects,
+    ExpectTable, Expectations, MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError,
+    StreamSpec, StreamTable, WorkloadTable, resolve_contexts, resolve_streams,
 };
 use crate::steps::Step;
 
@@ -45,6 +45,8 @@ pub(super) struct File {
     /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system", dr = { user = "restore" } }`
     #[serde(default)]
     contexts: BTreeMap<At<String>, ContextEntry>,
+    /// Let the scripts of steps write only to the drill's directories, and connect only to its ports: `true`, or exceptions such as `{ write = ["/var/log/backup"], ports = [5432] }` [default: false]
+    confine: Option<At<ConfineEntry>>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -206,6 +208,7 @@ impl File {
     fn check_release(&self, setup: &Setup) -> Result<()> {
         let features = [
             ("[recovery_cluster]", self.recovery_cluster.is_some()),
+            ("`confine`", setup.confinement.exceptions().is_some()),
             (
                 "`account` of a stream",
                 !setup.cluster.other_accounts.is_empty(),
@@ -326,6 +329,7 @@ impl File {
                 .collect(),
             context_tables: contexts,
             step_commands: Vec::new(),
+            confinement: Confinement::resolve(self.confine.as_ref())?,
             access: Arc::default(),
             recovery_cluster: recovery,
             streams,

@@ -8,6 +8,7 @@ mod cluster;
 mod cluster_plan;
 mod command;
 mod config_file;
+mod confinement;
 mod contexts;
 mod definitions;
 mod diagnostic;
@@ -34,6 +35,7 @@ pub use command::{CommandSpec, HostTools};
 pub use stream::StreamSpec;
 pub use workload::PublishMode;
 
+pub(crate) use confinement::{ConfineEntry, Confinement, Exceptions};
 pub(crate) use contexts::{ContextEntry, ContextTable, ContextTarget, resolve_contexts};
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub use diagnostic::Diagnostic;
@@ -84,6 +86,8 @@ pub struct Setup {
     /// The same contexts, with all their settings.
     pub(crate) context_tables: BTreeMap<String, ContextTable>,
     pub(crate) step_commands: Vec<CommandSpec>,
+    /// It applies to the commands of steps, and not to applications.
+    pub(crate) confinement: Confinement,
     /// The users and the TLS of production. It is empty until the files of the cluster are read.
     pub(crate) access: Arc<Access>,
 }
@@ -121,6 +125,22 @@ impl Setup {
             .cloned()
             .chain(self.apps.iter().map(AppSpec::command_spec))
             .collect()
+    }
+
+    /// Whether its steps have scripts that could be confined, and the scenario says nothing about that.
+    #[doc(hidden)]
+    pub fn lacks_confinement(&self) -> bool {
+        self.confinement == Confinement::Unset
+            && !self.step_commands.is_empty()
+            && !self.is_on_kubernetes()
+    }
+
+    /// Lets its scripts run unconfined if the kernel can't confine them.
+    #[doc(hidden)]
+    pub fn allow_unconfined(&mut self) {
+        if let Confinement::On(exceptions) = &self.confinement {
+            self.confinement = Confinement::IfPossible(exceptions.clone());
+        }
     }
 
     /// Whether a cluster has a server configuration of the user.

@@ -23,8 +23,8 @@ const KEPT_LINES: usize = 5;
 
 /// Run a shell command, such as a script of a runbook
 ///
-/// It runs in the directory of the scenario, and is not sandboxed. `NATS_URL` and the contexts of the `nats` CLI lead to
-/// the cluster of the drill, but a fixed host name still reaches that host. An exit code other than 0 fails the drill.
+/// It runs in the directory of the scenario. `NATS_URL` and the contexts of the `nats` CLI lead to the cluster of the drill.
+/// Without `confine`, a fixed path or host name still reaches the real one. An exit code other than 0 fails the drill.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Exec {
@@ -94,6 +94,7 @@ impl Action for Exec {
                 command: &self.spec(),
                 addresses: &addresses,
                 paths: &paths,
+                is_script: true,
             };
             let ended = match context.start_command(&launch) {
                 Ok(command) => self.finish(context, &label, command).await,
@@ -149,8 +150,7 @@ impl Exec {
         };
         let within = self.within.map_or(default, |within| *within);
         let exit = timeout(within, command.wait()).await;
-        let mut clues = command.clues();
-        let mut lines = command.end(GRACE).await;
+        let (mut lines, mut clues) = command.end_with_clues(GRACE).await;
         if let Some(entrance) = &context.clusters.entrance {
             clues.append(&mut entrance.take_clues());
         }
@@ -204,7 +204,11 @@ impl Exec {
         if record.failure.is_none() && !(is_idle && needs_servers) {
             return None;
         }
-        record.clues.iter().find_map(|clue| match (clue, self.host_tools) {
+        // A refusal of the servers would stop the command in production too.
+        let is_refused = record.clues.iter().any(Clue::is_refusal);
+        let is_relevant = |clue: &&Clue| !is_refused || !matches!(clue, Clue::Confined { .. });
+        record.clues.iter().filter(is_relevant).find_map(|clue| match (clue, self.host_tools) {
+            (Clue::Confined { barrier, setting }, _) => Some(barrier.describe(setting.as_deref())),
             (Clue::OtherServer, _) => Some(String::from(
                 "it names servers outside of the drill; let it prefer the drill's address, as in `${NATS_URL:-tls://prod:4222}`",
             )),

@@ -16,7 +16,7 @@ pub struct Jwt {
     pub(crate) issuer: String,
     /// Seconds since 1970.
     pub(crate) issued_at: u64,
-    pub(crate) is_expired: bool,
+    pub is_expired: bool,
     /// The public key of the account, or of the user's account.
     pub account: String,
     /// Whether a user may not use all subjects, or has the permissions of a scoped signing key.

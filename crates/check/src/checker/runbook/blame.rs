@@ -137,7 +137,7 @@ impl<'a> Aftermath<'a> {
         let has_saved_nothing = !self.model.streams().any(has_snapshot)
             && (restore.failure.is_none()
                 || backup.clues.contains(&Clue::NeverConnected)
-                || backup.clues.iter().any(is_refusal));
+                || backup.clues.iter().any(Clue::is_refusal));
         let is_unsaved =
             |check: &StreamCheck<'_>| has_saved_nothing || is_left_out_of_backup(*check);
         let unrestored = self.unrestored();
@@ -202,18 +202,4 @@ impl<'a> Aftermath<'a> {
 
 fn names_of<'a>(streams: &[StreamCheck<'a>]) -> BTreeSet<&'a str> {
     streams.iter().map(|check| check.stream.name).collect()
-}
-
-/// Whether the servers turned the command, or one of its requests, away.
-pub(super) fn is_refusal(clue: &Clue) -> bool {
-    matches!(
-        clue,
-        Clue::UnknownUser { .. }
-            | Clue::UserOfOtherAccount { .. }
-            | Clue::NoLogin
-            | Clue::NoTls
-            | Clue::TlsFailed { .. }
-            | Clue::Denied { .. }
-            | Clue::ChunkWithoutResponders
-    )
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::blame::{Blame, Mistake, is_refusal};
-use crate::history::{Clue, Denial};
+use super::blame::{Blame, Mistake};
+use crate::history::{Bar, Clue, Denial};
 
 const MAX_NAMES: usize = 6;
 const MAX_REASONS: usize = 4;
@@ -69,7 +69,7 @@ pub(super) fn reasons(blame: &Blame<'_>) -> Vec<String> {
             .record
             .clues
             .iter()
-            .filter(|clue| is_refusal(clue)),
+            .filter(|clue| clue.is_refusal() || matches!(clue, Clue::Confined { .. })),
     );
     // One missing wildcard causes a denial for each stream.
     refusals.dedup_by(|clue, earlier| {
@@ -110,6 +110,7 @@ pub(super) fn is_leniency(clue: &Clue) -> bool {
         clue,
         Clue::DrillUser
             | Clue::OtherServer
+            | Clue::Confined { .. }
             | Clue::ReplacedLogin
             | Clue::ScopedUser { .. }
             | Clue::HiddenTool { .. }
@@ -122,6 +123,16 @@ pub(super) fn describe(clue: &Clue) -> String {
         Clue::UnknownUser { name } => format!("the server configuration has no user {name}"),
         Clue::UserOfOtherAccount { name, account } => {
             format!("user {name} belongs to account {account}, not to the account of the streams")
+        }
+        Clue::BarredUser {
+            name,
+            bar: Bar::Expired,
+        } => format!("the JWT of user {name} has expired"),
+        Clue::BarredUser {
+            name,
+            bar: Bar::ConnectionType,
+        } => {
+            format!("`allowed_connection_types` of user {name} lacks STANDARD")
         }
         Clue::NoLogin => String::from("the command connected without the login of a user"),
         Clue::NoTls => String::from(
@@ -150,6 +161,7 @@ pub(super) fn describe(clue: &Clue) -> String {
             "permissions were not checked, because user {name} gets them from a scoped signing key"
         ),
         Clue::OtherServer => String::from("the drill did not run a call that named other servers"),
+        Clue::Confined { barrier, setting } => barrier.describe(setting.as_deref()),
         Clue::NeverConnected => String::from("the command never connected to the servers"),
         Clue::HiddenTool { name } => format!("the drill did not run the calls of `{name}`"),
         Clue::AbsentFile { path } => {

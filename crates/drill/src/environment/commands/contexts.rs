@@ -106,12 +106,10 @@ impl DrillLogin<'_> {
         write_context(home, name, &fields)
     }
 
-    /// Writes the context that the wrappers give to a command with a login of its own.
+    /// Writes the context that the wrappers give to a command with a login of its own. `nats context add` copies the current
+    /// context, and takes only a name for it.
     pub(super) fn write_address(&self, home: &Path) -> io::Result<()> {
-        write_private(
-            &home.join("address.json"),
-            &format!("{:#}\n", self.address()),
-        )
+        write_context(home, "lifeboat-address", &self.address())
     }
 
     fn address(&self) -> Value {

@@ -16,6 +16,8 @@ pub(crate) struct Launch<'a> {
     pub(crate) addresses: &'a Addresses<'a>,
     /// More variables.
     pub(crate) paths: &'a [(String, PathBuf)],
+    /// Whether `confine` of the scenario applies to it.
+    pub(crate) is_script: bool,
 }
 
 /// The URLs at which a command reaches the clusters.

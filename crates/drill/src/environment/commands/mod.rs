@@ -1,7 +1,10 @@
 //! Runs the shell commands of users, so that they reach the clusters of the drill and end with it.
 
+mod confinement;
 mod contexts;
+mod denials;
 mod host_tools;
+mod landlock;
 mod launch;
 mod output;
 mod process;
@@ -9,6 +12,7 @@ mod stores;
 mod variables;
 mod wrappers;
 
+pub(crate) use confinement::check_confinement;
 pub use contexts::{CliContext, write_contexts};
 pub(crate) use launch::Launch;
 pub(crate) use process::RunningCommand;

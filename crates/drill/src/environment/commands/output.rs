@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
@@ -16,6 +16,7 @@ const LAST_LINES: usize = 40;
 const LAST_LINE_CHARS: usize = 300;
 
 pub(super) struct OutputLog {
+    path: PathBuf,
     file: File,
     bytes: u64,
     secrets: Vec<String>,
@@ -29,10 +30,15 @@ impl OutputLog {
         let file = options.create(true).append(true).mode(0o600).open(path)?;
         Ok(Self {
             bytes: file.metadata()?.len(),
+            path: path.to_owned(),
             file,
             secrets,
             last: VecDeque::new(),
         })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
     }
 
     /// Reads the output until it ends. Write errors are ignored, because the command must not block on its output.

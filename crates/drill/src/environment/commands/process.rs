@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::landlock::spawn_confined;
 use super::output::OutputLog;
 use super::variables::Surroundings;
 use super::wrappers::read_clues;
@@ -33,6 +34,7 @@ pub(crate) struct RunningCommand {
     /// Dropping it ends the output.
     is_running: oneshot::Sender<()>,
     surroundings: Surroundings,
+    log_path: PathBuf,
 }
 
 impl RunningCommand {
@@ -45,15 +47,20 @@ impl RunningCommand {
         let group = ProcessGroup::create()?;
         let (reader, writer) = io::pipe()?;
         let reader = pipe::Receiver::from_owned_fd(reader.into())?;
-        let shell = (group.add(&mut Command::new(SHELL)))
+        let mut command = Command::new(SHELL);
+        (group.add(&mut command))
             .args(["-c", &format!("{PRELUDE}{text}")])
             .current_dir(directory)
             .env_clear()
             .envs(&surroundings.variables)
             .stdin(Stdio::null())
             .stdout(writer.try_clone()?)
-            .stderr(writer)
-            .spawn()?;
+            .stderr(writer);
+        let shell = match &surroundings.enclosure {
+            Some(enclosure) => spawn_confined(&mut command, &enclosure.grants)?,
+            None => command.spawn()?,
+        };
+        let log_path = log.path().to_owned();
         let (is_running, ended) = oneshot::channel();
         let output = tokio::spawn(async move {
             let limit = async {
@@ -72,6 +79,7 @@ impl RunningCommand {
             output,
             is_running,
             surroundings,
+            log_path,
         })
     }
 
@@ -80,9 +88,16 @@ impl RunningCommand {
         self.shell.wait().await
     }
 
-    /// Returns what the wrappers have noticed so far.
-    pub(crate) fn clues(&self) -> BTreeSet<Clue> {
-        read_clues(self.surroundings.home.path())
+    /// Like [`Self::end`]. Also returns what the wrappers have noticed, and what the kernel has denied.
+    pub(crate) async fn end_with_clues(mut self, grace: Duration) -> (Vec<String>, BTreeSet<Clue>) {
+        let mut clues = read_clues(self.surroundings.home.path());
+        let (enclosure, log_path) = (self.surroundings.enclosure.take(), self.log_path.clone());
+        let lines = self.end(grace).await;
+        if let Some(enclosure) = enclosure {
+            let output = std::fs::read(log_path).unwrap_or_default();
+            clues.append(&mut enclosure.find_denials(&String::from_utf8_lossy(&output)));
+        }
+        (lines, clues)
     }
 
     /// Sends SIGTERM to the group, and SIGKILL as soon as the command has ended or `grace` has passed. Returns the last lines of

@@ -10,10 +10,11 @@ use std::{env, io};
 use lifeboat_harness::observed::PrivateDirectory;
 use lifeboat_harness::{Cluster, Credentials};
 
+use super::confinement::Enclosure;
 use super::contexts::{DrillLogin, TlsFiles, creds_path, select_context};
 use super::host_tools;
 use super::launch::{Addresses, Launch};
-use super::wrappers::{DrillServers, OwnOptions, PROGRAM, SERVERS, Wrappers};
+use super::wrappers::{DrillServers, OwnOptions, PROGRAM, SERVERS, WRITABLE, Wrappers};
 use crate::environment::context::DrillContext;
 use crate::environment::entrance::Entrance;
 
@@ -32,6 +33,7 @@ pub(super) const STORE_DIR: &str = "LIFEBOAT_STORE_DIR";
 pub(super) struct Surroundings {
     pub(super) variables: BTreeMap<OsString, OsString>,
     pub(super) home: PrivateDirectory,
+    pub(super) enclosure: Option<Enclosure>,
 }
 
 impl DrillContext<'_> {
@@ -51,7 +53,7 @@ impl DrillContext<'_> {
 
         let mut set = |name: &str, value: OsString| variables.insert(name.into(), value);
         set("XDG_CONFIG_HOME", home.path().into());
-        set("LIFEBOAT_WORK", work.into());
+        set("LIFEBOAT_WORK", work.clone().into());
         for (name, value) in self.prepare_connections(launch, home.path())? {
             set(name, value);
         }
@@ -79,7 +81,20 @@ impl DrillContext<'_> {
                 .iter()
                 .map(|(name, path)| (name.into(), path.into())),
         );
-        Ok(Surroundings { variables, home })
+        let mut enclosure = None;
+        if launch.is_script {
+            enclosure = self.enclosure(home.path())?;
+        }
+        if enclosure.is_some() {
+            let temporary = std::path::absolute(self.artifacts.temporary())?;
+            variables.insert("TMPDIR".into(), temporary.into());
+            variables.insert(WRITABLE.into(), work.into());
+        }
+        Ok(Surroundings {
+            variables,
+            home,
+            enclosure,
+        })
     }
 
     /// Writes the certificates, contexts and wrappers of a command. Returns the variables that lead to the clusters.
@@ -158,7 +173,7 @@ impl DrillContext<'_> {
         Ok(variables)
     }
 
-    fn drill_servers(&self) -> DrillServers {
+    pub(super) fn drill_servers(&self) -> DrillServers {
         let mut urls = self.apps.urls();
         urls.extend(self.clusters.all().flat_map(Cluster::client_urls));
         urls.extend(self.clusters.entrance.iter().flat_map(Entrance::urls));

@@ -171,7 +171,7 @@ if [ -n "$_login" ]; then
     [ "${NATS_USER-}" != "$drill_user" ] || unset NATS_USER
     [ "${NATS_PASSWORD-}" != "$drill_password" ] || unset NATS_PASSWORD
     [ -z "${NATS_URL-}" ] || { remove_login "$NATS_URL" && NATS_URL=$_text; }
-    [ "$_context" != lifeboat ] || { _context=$drill_home/address.json && export NATS_CONTEXT="$_context"; }
+    [ "$_context" != lifeboat ] || { _context=lifeboat-address && export NATS_CONTEXT="$_context"; }
     ! is_absent "${NATS_CREDS-}" || log_in_as_file "$NATS_CREDS"
 fi
 

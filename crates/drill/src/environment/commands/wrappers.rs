@@ -1,5 +1,5 @@
-//! Wrappers with which `nats` and `lifeboat` reach the servers of a drill, or do not run. They prevent accidents, and
-//! are no sandbox.
+//! Wrappers with which `nats` and `lifeboat` reach the servers of a drill, or do not run. Their refusals say more than
+//! those of the kernel, and also protect an unconfined drill.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -24,6 +24,7 @@ const REFUSAL_FILE: &str = "other-server";
 const REFUSAL: &str = "LIFEBOAT_DRILL_REFUSAL";
 const MAX_NOTES: usize = 10;
 pub(super) const PROGRAM: &str = "lifeboat";
+pub(super) const WRITABLE: &str = "LIFEBOAT_DRILL_WRITABLE";
 pub(super) const SERVERS: &str = "LIFEBOAT_DRILL_SERVERS";
 
 /// The addresses that the commands of a drill may connect to, such as `127.0.0.1:40123`.
@@ -52,6 +53,20 @@ impl DrillServers {
             // The file exists after an earlier refusal.
             fs::File::create_new(path).ok();
         }
+    }
+
+    pub(super) fn ports(&self) -> BTreeSet<u16> {
+        let ports = self
+            .0
+            .iter()
+            .filter_map(|address| address.rsplit(':').next());
+        ports.flat_map(str::parse).collect()
+    }
+
+    /// Returns where this program can leave files, if it runs in a confined script.
+    #[doc(hidden)]
+    pub fn writable_directory() -> Option<PathBuf> {
+        env::var_os(WRITABLE).map(PathBuf::from)
     }
 
     pub fn contains(&self, url: &str) -> bool {

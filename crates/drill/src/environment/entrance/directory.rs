@@ -8,7 +8,7 @@ use lifeboat_harness::observed::UserDirectory;
 use serde_json::{Map, Value};
 
 use super::witness::Clues;
-use crate::access::{Access, Account, permissions_of};
+use crate::access::{Access, Account, bar_of, permissions_of};
 use crate::history::Clue;
 
 #[derive(Debug)]
@@ -55,9 +55,21 @@ fn admit<'a>(
         .or(text("user"));
     // Without the password, which a machine for drills need not have, clients send the name as a token.
     let Some(identity) = name.or(text("auth_token")).or(access.anonymous.as_deref()) else {
-        return Admission::Refusal(Clue::NoLogin);
+        return if access.needs_no_login {
+            Admission::User(drill_user)
+        } else {
+            Admission::Refusal(Clue::NoLogin)
+        };
     };
 
+    let barred = access.find_barred(identity);
+    let barred = barred.map(|(user, bar)| (&user.name, bar));
+    if let Some((name, bar)) =
+        barred.or_else(|| Some((&claims.as_ref()?.name, bar_of(claims.as_ref()?)?)))
+    {
+        let name = name.clone();
+        return Admission::Refusal(Clue::BarredUser { name, bar });
+    }
     if let Some(user) = access.find(identity) {
         return match &user.account {
             Account::Streams | Account::System => Admission::User(user.login()),

@@ -8,7 +8,7 @@ mod witness;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lifeboat_harness::{Cluster, Node, ProxyLogin, TappedProxies};
+use lifeboat_harness::{Cluster, Credentials, Node, ProxyLogin, TappedProxies};
 
 use super::locked::Locked;
 use super::step_error::{Outcome, not_run};
@@ -70,7 +70,9 @@ impl Entrance {
             drill_user: cluster.credentials().clone(),
             clues: Arc::clone(&self.clues),
         };
-        let known = cluster.accounts().iter().chain(self.access.logins());
+        let is_admitted = |login: &&Credentials| self.access.find_barred(&login.user).is_none();
+        let admitted = self.access.logins().filter(is_admitted);
+        let known = cluster.accounts().iter().chain(admitted);
         let login = ProxyLogin::new(cluster.credentials()).keep(cluster.system_credentials());
         let login = known
             .fold(login, ProxyLogin::keep)

@@ -1,0 +1,91 @@
+//! What the scripts of a scenario may change and reach, beyond the drill's own directories and ports.
+
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::at::{At, Result};
+
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(
+    untagged,
+    expecting = "expected true, false or { write = [\"PATH\"], ports = [5432] }"
+)]
+pub(crate) enum ConfineEntry {
+    Switch(bool),
+    Table(Exceptions),
+}
+
+/// What confined scripts may do too
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Exceptions {
+    /// Files, directories and Unix sockets that they may write to
+    pub(crate) write: Vec<String>,
+    /// TCP ports that they may connect to, on any host
+    pub(crate) ports: Vec<u16>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) enum Confinement {
+    /// As in the scenarios of earlier releases.
+    #[default]
+    Unset,
+    Off,
+    On(Exceptions),
+    /// Like `On`, except that the scripts run unconfined where the kernel can't confine them.
+    IfPossible(Exceptions),
+}
+
+impl Confinement {
+    pub(crate) fn resolve(entry: Option<&At<ConfineEntry>>) -> Result<Self> {
+        let Some(entry) = entry else {
+            return Ok(Self::Unset);
+        };
+        match &**entry {
+            ConfineEntry::Switch(false) => Ok(Self::Off),
+            ConfineEntry::Switch(true) => Ok(Self::On(Exceptions::default())),
+            ConfineEntry::Table(exceptions) => {
+                let is_invalid = |path: &String| path.is_empty() || path.contains('\0');
+                if exceptions.write.iter().any(is_invalid) {
+                    return Err(entry.error("each entry of `write` has to be a path"));
+                } else if exceptions.ports.contains(&0) {
+                    return Err(entry.error("each entry of `ports` has to be from 1 to 65535"));
+                }
+                Ok(Self::On(exceptions.clone()))
+            }
+        }
+    }
+
+    pub(crate) fn exceptions(&self) -> Option<&Exceptions> {
+        match self {
+            Self::Unset | Self::Off => None,
+            Self::On(exceptions) | Self::IfPossible(exceptions) => Some(exceptions),
+        }
+    }
+}
+
+impl Exceptions {
+    /// A relative path begins at the `directory` of the scenario, and `~/` at the home directory.
+    pub(crate) fn paths(&self, directory: &Path) -> Vec<PathBuf> {
+        let resolve = |path: &String| match path.strip_prefix("~/").zip(std::env::home_dir()) {
+            Some((rest, home)) => home.join(rest),
+            None => directory.join(path),
+        };
+        self.write.iter().map(resolve).collect()
+    }
+
+    /// Returns the line of a scenario that has these exceptions.
+    pub(crate) fn to_line(&self) -> String {
+        let mut table = toml::Table::new();
+        if !self.write.is_empty() {
+            table.insert(String::from("write"), self.write.clone().into());
+        }
+        if !self.ports.is_empty() {
+            let ports = self.ports.iter().map(|port| i64::from(*port));
+            table.insert(String::from("ports"), ports.collect::<Vec<_>>().into());
+        }
+        format!("confine = {}", toml::Value::from(table))
+    }
+}
