@@ -41,6 +41,7 @@ class Count:
     # What the stream has after the recovery, in its order.
     messages: list[Message]
     sightings: list[Sighting]
+    is_restored: bool
     period: Period
 
     def figures(self) -> Figures:
@@ -51,10 +52,10 @@ class Count:
         return Figures(Bounds(came_back, came_back), total)
 
     def figures_of_mirror(self) -> Figures:
-        """A mirror can lag, so the messages from after the failure give only bounds."""
+        """A mirror can lag or catch up, so only what it lacked at its restore is certain."""
         messages = self.stored_in_time()
-        older = {m.id: m for m in messages if self.is_from_before_failure(m)}
-        least = sum(map(self.was_lacking, older.values()))
+        older = {m.id for m in messages if self.is_from_before_failure(m)}
+        least = len(older - self.sightings[-1].ids) if self.is_restored else 0
         most = sum(map(self.was_lacking, messages))
         return Figures(Bounds(least, most), Bounds(len(older), len(messages)))
 

@@ -74,7 +74,9 @@ class Oracle:
             return Figures(Bounds(0, total), Bounds(total, total))
         sightings = attendant.witness.before_repair(stream)
         period = attendant.transcript.last_count_of(stream)
-        return Count(self.ledger, stream, messages, sightings, period).figures()
+        is_restored = attendant.witness.first_restore_of(stream) < math.inf
+        count = Count(self.ledger, stream, messages, sightings, is_restored, period)
+        return count.figures()
 
     async def check_streams(self, remains: dict[str, Remains]) -> None:
         for stream, expected in remains.items():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from dataclasses import dataclass
 
@@ -24,7 +25,12 @@ class Remains:
 
 def read_disks(site: Site, pattern: str) -> list[bytes]:
     paths = site.directory.glob(f"n*/jetstream/shop/streams/{pattern}")
-    return [path.read_bytes() for path in paths]
+    contents = []
+    for path in paths:
+        # A running server can delete a file.
+        with contextlib.suppress(FileNotFoundError):
+            contents.append(path.read_bytes())
+    return contents
 
 
 async def find_served(site: Site) -> set[str]:
@@ -64,6 +70,8 @@ def find_remains_of(site: Site, stream: str, is_served: bool) -> Remains:
     ids |= ledger.saved.get(stream, set())
     if is_served:
         ids |= ledger.content(stream)
+    # A later message counts only if it was acknowledged, which the oracle checks.
+    ids = {found for found in ids if ledger.entries[found].sent_at < ledger.failed_at}
 
     edits = ledger.edits.get(stream, {})
     configs = map(json.loads, read_disks(site, f"{stream}/meta.inf"))
@@ -78,8 +86,7 @@ def find_remains_of(site: Site, stream: str, is_served: bool) -> Remains:
     )
 
 
-async def find_remains(site: Site) -> dict[str, Remains]:
-    served = await find_served(site)
+def find_remains(site: Site, served: set[str]) -> dict[str, Remains]:
     remains = {
         stream: find_remains_of(site, stream, stream in served)
         for stream in site.ledger.streams

@@ -21,7 +21,7 @@ from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.figures import Figures
 from lifeboat_tests.disasters.operator import Operator
 from lifeboat_tests.disasters.oracle import Oracle, check_next_day
-from lifeboat_tests.disasters.remains import find_remains
+from lifeboat_tests.disasters.remains import Remains, find_remains, find_served
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.workload import Workload
 from lifeboat_tests.server import VERSION
@@ -49,13 +49,22 @@ async def rehearse(operator: Operator) -> None:
     await site.form_cluster()
     await Workload(site, await site.login("shop")).run()
     await site.strike()
-    remains = await find_remains(site)
-    for stream, found in remains.items():
-        operator.log(f"remains: {stream} {len(site.ledger.needed(found.ids))}")
+    served = await find_served(site)
+    remains: dict[str, Remains] = {}
+
+    def search_sources() -> None:
+        remains.update(find_remains(site, served))
+        needed = {name: len(site.ledger.needed(r.ids)) for name, r in remains.items()}
+        operator.log(f"the sources have {needed}")
+
+    search_sources()
+    attendant = operator if isinstance(operator, Attendant) else None
+    if attendant:
+        # Empty servers can overwrite a disk while the first triage is still running.
+        attendant.transcript.on_first_output = search_sources
     async with site.publishers.running():
         await operator.recover()
 
-    attendant = operator if isinstance(operator, Attendant) else None
     output = attendant.output if attendant else ""
     oracle = Oracle(site, await site.login("shop"), output)
     await oracle.read_streams()

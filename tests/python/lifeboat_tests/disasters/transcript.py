@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import select
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from lifeboat_tests.systems.terminal import QUESTION, Terminal
@@ -24,6 +25,7 @@ class Transcript:
         # Where each piece of the text ends, and when the command has written it.
         self.pieces: list[tuple[int, Period]] = []
         self.silent_at = time.time()
+        self.on_first_output: Callable[[], None] = lambda: None
 
     async def next_question(self, session: Terminal) -> str | None:
         """Returns the paragraph that ends with a question, or nothing at the end."""
@@ -32,6 +34,8 @@ class Transcript:
             await self.wait_for_output(session)
             if not (piece := await session.read()):
                 return None
+            if not self.text:
+                self.on_first_output()
             self.text += piece.replace("\r", "")
             self.pieces.append((len(self.text), Period(self.silent_at, time.time())))
         return session.output.rsplit("\n\n", 1)[-1]

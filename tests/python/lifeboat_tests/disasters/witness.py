@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from lifeboat_tests.disasters.clients import read_messages
+from lifeboat_tests.disasters.ledger import MIRROR
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.systems.plain import Plain
 
@@ -36,7 +37,11 @@ class Witness:
         async with self.site.publishers.round:
             shop = await self.site.login("shop")
             streams = self.site.ledger.streams
-            await asyncio.gather(*(self.look_at(shop, stream) for stream in streams))
+            others = (stream for stream in streams if stream != MIRROR)
+            await asyncio.gather(*(self.look_at(shop, stream) for stream in others))
+            # The mirror comes last, because it can catch up at any time.
+            if MIRROR in streams:
+                await self.look_at(shop, MIRROR)
             await shop.client.close()
 
     async def look_at(self, shop: Plain, stream: str) -> None:
