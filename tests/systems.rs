@@ -597,6 +597,7 @@ cases! {
     jobs_that_a_worker_finishes_at_once_are_not_missing,
     #[ignore = "slow"]
     restored_copy_is_compared_with_its_upstream,
+    copies_of_renumbered_messages_are_not_missing,
     salvage_names_the_disk_that_a_preference_leaves_out,
     misspelled_pattern_of_a_backup_is_named,
 }

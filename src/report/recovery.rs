@@ -81,6 +81,7 @@ enum Remark {
     Gone,
     Accepted(String),
     AcceptedLoss,
+    IncompleteStep,
     GapAfterBackup(String),
     GapBeforeFailure,
     OnlyOnLostServers,
@@ -108,7 +109,9 @@ impl Remark {
         };
         let accepted = record.accepted.clone().map(Self::Accepted);
         let accepted_loss = record.accepted_loss.map(|_| Self::AcceptedLoss);
-        [outcome, accepted, accepted_loss, gap]
+        let incomplete = (record.is_incomplete && record.remedy == Remedy::Restored)
+            .then_some(Self::IncompleteStep);
+        [outcome, accepted, accepted_loss, incomplete, gap]
             .into_iter()
             .flatten()
     }
@@ -116,15 +119,18 @@ impl Remark {
     fn describe(&self, streams: &str) -> String {
         match self {
             Self::BackWithServers => {
-                format!("Back with their servers, and not counted: {streams}.")
+                format!("Healthy again without a repair, and not counted: {streams}.")
             }
             Self::ConsumersRestored => format!("Consumers restored from the backup: {streams}."),
             Self::Gone => format!("Lost, because no server and no backup has them: {streams}."),
             Self::Accepted(finding) => format!("Accepted for {streams}: {finding}."),
             Self::AcceptedLoss => format!("Accepted for {streams}: what the table shows."),
+            Self::IncompleteStep => format!(
+                "Unknown: whether the copies and consumers of {streams} work. Read the lines with `incomplete` above, and run the triage again in two minutes."
+            ),
             Self::GapAfterBackup(time) => {
                 format!(
-                    "Unknown: whatever was published to {streams} between {time} and the failure."
+                    "Unknown: whatever was published to {streams} between {time} and the failure. Consumers can receive again what was finished in that time."
                 )
             }
             Self::GapBeforeFailure => format!(

@@ -62,6 +62,7 @@ impl Draft<'_> {
         }
         let is_everything =
             self.restores_everything() && by_system.len() == 1 && singles.is_empty();
+        let first_warning = self.steps.len();
         self.warn_about_sources(keys);
         self.warn_about_copies();
         let mut restores = Vec::new();
@@ -87,6 +88,14 @@ impl Draft<'_> {
             restores.push((keys, step));
         }
         restores.extend(singles);
+        let dry_runs = restores
+            .iter()
+            .filter_map(|(_, step)| step.command.as_ref());
+        let dry_runs: Vec<_> = dry_runs.map(|line| format!("{line} --dry-run")).collect();
+        // A person has to read the result, so these steps get no task.
+        for warning in &mut self.steps[first_warning..] {
+            warning.command = (!dry_runs.is_empty()).then(|| dry_runs.join("; "));
+        }
         self.push_upstreams_first(restores);
         self.republish(keys);
     }

@@ -194,3 +194,25 @@ async def misspelled_pattern_of_a_backup_is_named(path: Path) -> None:
             await servers.expect(
                 0, backup, "`carts` matches nothing; did you mean `KV_carts`?"
             )
+
+
+async def copies_of_renumbered_messages_are_not_missing(path: Path) -> None:
+    async def begin(messages: int) -> list[str]:
+        await shop.create("ORDERS")
+        await shop.create("ALL", sources=[{"name": "ORDERS"}])
+        payloads = await publish(shop, "ORDERS", messages)
+        await shop.wait_for("ALL", payloads)
+        return payloads
+
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start(servers)
+        payloads = await begin(20)
+        await servers.expect(0, f"backup account b {SHOP}")
+        for stream in ("ALL", "ORDERS"):
+            await shop.api(f"STREAM.DELETE.{stream}")
+        payloads += await begin(3)
+
+        restore = f"restore account b {KEEP_NEWER} {SHOP} --json"
+        rows = (await servers.expect(0, restore)).json["tally"]
+        assert [figures(row) for row in rows] == [(20, 3, 0)] * 2, rows
+        await expect_messages(shop, "ALL", payloads)

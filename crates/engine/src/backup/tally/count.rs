@@ -1,11 +1,12 @@
 //! Counts a snapshot against its sources. It reads only files.
 
 use std::path::Path;
+use std::sync::Mutex;
 
 use serde_json::Value;
 
 use super::fates::{Fates, Inquest};
-use super::join::{Key, Record, join};
+use super::join::{Key, Record, join, lock, take};
 use super::repeats::{Places, count_repeats, is_lasting};
 use super::request::Beginning;
 use super::result::{Lack, SourceKind, Tally};
@@ -15,6 +16,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::{MAX_MARK_BYTES, MessageId, digest};
 use crate::copies::SourcePosition;
+use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::effects::publisher_id_of;
 use lifeboat_archive::model::stream_differences;
 use lifeboat_archive::{Message, Sequences};
@@ -49,6 +51,7 @@ impl Census<'_> {
     pub(super) fn count(&self) -> Result<Tally> {
         let mut presence = self.find_presence()?;
         self.match_doubles(&mut presence)?;
+        self.match_renumbered_copies(&mut presence)?;
         let Presence {
             returned,
             absent,
@@ -87,14 +90,14 @@ impl Census<'_> {
     fn find_presence(&self) -> Result<Presence> {
         let mut sides = vec![Content::of(self.snapshot)];
         sides.extend(self.sources.iter().map(Source::content));
-        let (mut republished, mut restored) = (Sequences::new(), Sequences::new());
+        let (republished, mut restored) = (Mutex::new(Sequences::new()), Sequences::new());
         let mut absent = vec![Sequences::new(); self.sources.len()];
         let mut places = vec![Places::default(); self.sources.len()];
         let key_of = |side, message: &Message<'_>| {
             let id = MessageId::of(message);
             if side == SNAPSHOT && id.time_ns < message.time_ns && message.time_ns >= self.began_ns
             {
-                republished.insert(message.sequence);
+                lock(&republished).insert(message.sequence);
             }
             Some([id.time_ns.cast_unsigned(), id.content])
         };
@@ -107,7 +110,7 @@ impl Census<'_> {
             }
         })?;
         Ok(Presence {
-            returned: restored | republished,
+            returned: restored | take(&republished),
             absent,
             places,
         })
@@ -137,13 +140,13 @@ impl Census<'_> {
         let sources = self.sources.iter().zip(&absent);
         sides.extend(sources.map(|(source, absent)| source.content().only(absent)));
         let size_limit = self.size_limit()?;
-        let mut unmarked = Sequences::new();
+        let unmarked = Mutex::new(Sequences::new());
         let key_of = |side: usize, message: &Message<'_>| {
             let kind = self.source_at(side).map(|source| &source.kind);
             alias_of(message, kind).or_else(|| {
                 let key = key_if_unmarkable(message, size_limit)?;
                 if side == SNAPSHOT && message.time_ns >= self.began_ns {
-                    unmarked.insert(message.sequence);
+                    lock(&unmarked).insert(message.sequence);
                 }
                 Some(key)
             })
@@ -174,8 +177,37 @@ impl Census<'_> {
                 presence.returned.insert(present.sequence);
             }
         })?;
-        presence.returned |= doubles & unmarked;
+        presence.returned |= doubles & take(&unmarked);
         Ok(())
+    }
+
+    /// A restore can give the newer messages of an upstream other sequences. A stream that sources them again then has only their
+    /// content in common with its earlier copies.
+    fn match_renumbered_copies(&self, presence: &mut Presence) -> Result<()> {
+        let Some(before) = self.before() else {
+            return Ok(());
+        };
+        if presence.absent[0].is_empty() || !StreamConfig::of(before.config()?).has_sources() {
+            return Ok(());
+        }
+        let absent = presence.absent[0].clone();
+        let sides = [
+            Content::of(self.snapshot),
+            Content::of(before).only(&absent),
+        ];
+        let key_of = |side: usize, message: &Message<'_>| {
+            let (upstream, _) = SourcePosition::origin_of(message)?;
+            let is_candidate = side != SNAPSHOT || message.time_ns >= self.began_ns;
+            is_candidate.then(|| [digest(upstream), MessageId::of(message).content])
+        };
+        join(&sides, self.scratch, key_of, |records| {
+            let (copies, earlier) =
+                records.split_at(records.partition_point(|record| record.side == SNAPSHOT));
+            for (copy, earlier) in copies.iter().zip(earlier) {
+                presence.absent[0].remove(earlier.sequence);
+                presence.returned.remove(copy.sequence);
+            }
+        })
     }
 
     fn source_at(&self, side: usize) -> Option<&Source> {

@@ -5,7 +5,10 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
+use std::panic::resume_unwind;
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread;
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::content::Content;
@@ -36,37 +39,53 @@ struct Part {
 pub(super) fn join(
     sides: &[Content<'_>],
     scratch: &Path,
-    mut key_of: impl FnMut(usize, &Message<'_>) -> Option<Key>,
+    key_of: impl Fn(usize, &Message<'_>) -> Option<Key> + Sync,
     mut visit: impl FnMut(&[Record]),
 ) -> Result<()> {
     let failed = || BackupError::io("using a temporary file in", scratch);
     let total: u64 = sides.iter().map(|content| content.messages.len()).sum();
     let count = total.div_ceil(RECORDS_PER_PART).clamp(1, MAX_PARTS);
     let parts: io::Result<Vec<_>> = (0..count).map(|_| Part::create_in(scratch)).collect();
-    let mut parts = parts.map_err(failed())?;
+    let parts = Mutex::new(parts.map_err(failed())?);
 
-    for (side, content) in sides.iter().enumerate() {
+    let distribute = |side: usize| {
         let mut written = Ok(());
-        content.for_each(|message| {
+        sides[side].for_each(|message| {
             if let Some(key) = key_of(side, message).filter(|_| written.is_ok()) {
                 let sequence = message.sequence;
                 let part = usize::try_from(digest(key) % count).unwrap_or(0);
-                written = parts[part].add(Record {
+                written = lock(&parts)[part].add(Record {
                     key,
                     side,
                     sequence,
                 });
             }
         })?;
-        written.map_err(failed())?;
-    }
-    for part in parts {
+        written.map_err(failed())
+    };
+    // The first side is about as large as all others together.
+    thread::scope(|scope| {
+        let others = scope.spawn(|| (1..sides.len()).try_for_each(distribute));
+        let first = distribute(0);
+        first.and(others.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })?;
+
+    for part in take(&parts) {
         let mut records = part.into_records().map_err(failed())?;
         records.sort_unstable();
         let groups = records.chunk_by(|record, next| record.key == next.key);
         groups.for_each(&mut visit);
     }
     Ok(())
+}
+
+/// A thread that panics ends the join, so a poisoned value is never used.
+pub(super) fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(super) fn take<T: Default>(value: &Mutex<T>) -> T {
+    std::mem::take(&mut lock(value))
 }
 
 impl Part {

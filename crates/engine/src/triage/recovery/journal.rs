@@ -186,13 +186,19 @@ impl Journal {
             self.backups
                 .extend(step.is_output_compared.then(|| output.into()));
         }
-        let adds_messages = [Action::Restore, Action::Republish].contains(&step.action);
-        let attempt = (step.command.as_ref()).filter(|_| adds_messages && step.streams.len() == 1);
         for label in &step.streams {
             let record = self.record(label);
             record.is_incomplete |= is_incomplete;
             record.was_saved |= step.output.is_some();
-            record.attempts.extend(attempt.cloned());
+        }
+        self.add_attempt(step);
+    }
+
+    /// Records a command that has added what it can, or was refused.
+    pub(super) fn add_attempt(&mut self, step: &Step) {
+        let adds_messages = [Action::Restore, Action::Republish].contains(&step.action);
+        if let ([label], Some(command), true) = (&step.streams[..], &step.command, adds_messages) {
+            self.record(label).attempts.insert(command.clone());
         }
     }
 

@@ -6,9 +6,7 @@ use std::time::Duration;
 use super::journal::Journal;
 use super::plan::{Plan, Progress, Purpose, is_about_time};
 use super::protocol::{Completion, Counts, Ending, Event, Notice, Order, Reply};
-use super::settlement::question_about;
-use crate::backup::Count;
-use crate::triage::result::{Action, AnswerKind, Step, StreamTriage, Triage, Verdict};
+use crate::triage::result::{Action, AnswerKind, Step, Triage, Verdict};
 use crate::triage::task::Task;
 
 /// How long the servers get to repair themselves, as the steps say.
@@ -32,7 +30,7 @@ pub struct Recovery {
     /// The caller takes them after each event.
     pub notices: Vec<Notice>,
     phase: Phase,
-    plan: Plan,
+    pub(super) plan: Plan,
     last_plan: Vec<Purpose>,
     fruitless_plans: u32,
     now: Duration,
@@ -41,7 +39,7 @@ pub struct Recovery {
 
 /// What the recovery has ordered last.
 #[derive(Debug, Default)]
-enum Phase {
+pub(super) enum Phase {
     /// A triage, or a pause before it.
     #[default]
     Examining,
@@ -57,6 +55,8 @@ enum Phase {
     Counting(Option<Step>),
     /// A question about a count, and the same step.
     Settling(Box<Step>, Option<Step>),
+    /// The tally of a recovery that can't be finished.
+    GivingUp(Ending),
 }
 
 impl Recovery {
@@ -90,6 +90,13 @@ impl Recovery {
                 self.counts = counts;
                 self.settle(waiting)
             }
+            (Phase::GivingUp(ending), Event::Counted(counts)) => {
+                self.journal.add_counts(&counts);
+                self.notices
+                    .extend((!counts.is_empty()).then_some(Notice::Counts));
+                self.counts = counts;
+                Order::End(ending)
+            }
             // An event that fits no order leads to no step.
             (_, Event::Paused | Event::Replied(_) | Event::Performed(_) | Event::Counted(_)) => {
                 Order::Examine
@@ -97,7 +104,7 @@ impl Recovery {
         }
     }
 
-    fn order(&mut self, phase: Phase, order: Order) -> Order {
+    pub(super) fn order(&mut self, phase: Phase, order: Order) -> Order {
         self.phase = phase;
         order
     }
@@ -110,7 +117,7 @@ impl Recovery {
         }
     }
 
-    fn show(&mut self, step: &Step) {
+    pub(super) fn show(&mut self, step: &Step) {
         let shown = step.clone().without_manual_sentences();
         self.notices.push(Notice::Step(Box::new(shown)));
     }
@@ -151,7 +158,7 @@ impl Recovery {
         clippy::wildcard_enum_match_arm,
         reason = "a new kind of step has a task, or is for a person"
     )]
-    fn proceed(&mut self) -> Order {
+    pub(super) fn proceed(&mut self) -> Order {
         while let Some(step) = self.plan.steps.pop_front() {
             let remaining = PATIENCE.saturating_sub(self.now.saturating_sub(self.last_change));
             match step.action {
@@ -192,11 +199,11 @@ impl Recovery {
             Progress::Changed if self.plan.is_new => self.fruitless_plans = 0,
             Progress::Changed | Progress::Failed => self.fruitless_plans += 1,
             Progress::Waiting if self.now.saturating_sub(self.last_change) < PATIENCE => {}
-            Progress::Waiting => return Order::End(Ending::OutOfTime),
-            Progress::Undecided => return Order::End(Ending::Undecided),
+            Progress::Waiting => return self.give_up(Ending::OutOfTime),
+            Progress::Undecided => return self.give_up(Ending::Undecided),
         }
         if self.fruitless_plans >= MAX_FRUITLESS_PLANS {
-            return Order::End(Ending::Fruitless(self.fruitless_plans));
+            return self.give_up(Ending::Fruitless(self.fruitless_plans));
         }
         Order::Pause(TRIAGE_PAUSE)
     }
@@ -245,7 +252,7 @@ impl Recovery {
 
 /// Steps.
 impl Recovery {
-    fn offer(&mut self, step: Step) -> Order {
+    pub(super) fn offer(&mut self, step: Step) -> Order {
         self.show(&step);
         if step.destructive {
             self.ask(Phase::Allowing(step), Order::Allow)
@@ -280,7 +287,8 @@ impl Recovery {
         self.note_change();
         match completion {
             Completion::Failed(reason) if step.repeat_seconds == 0 => {
-                Order::End(Ending::StepFailed(reason))
+                self.journal.add_attempt(step);
+                self.give_up(Ending::StepFailed(reason))
             }
             Completion::Failed(reason) => {
                 self.notices
@@ -295,91 +303,5 @@ impl Recovery {
                 self.order(Phase::Resting, Order::Pause(pause))
             }
         }
-    }
-}
-
-/// Tallies.
-impl Recovery {
-    fn streams(&self) -> impl Iterator<Item = &StreamTriage> {
-        self.triage.iter().flat_map(|triage| &triage.streams)
-    }
-
-    /// Counts the streams of the step that is `waiting`, or else all.
-    fn count(&mut self, waiting: Option<Step>) -> Order {
-        let is_counted = |label: &String| match &waiting {
-            Some(step) => step.streams.contains(label),
-            None => (self.journal.streams.get(label)).is_some_and(|record| record.needs_tally()),
-        };
-        let streams = self.streams().filter(|stream| is_counted(&stream.label()));
-        let order = Order::Count(streams.cloned().collect());
-        self.order(Phase::Counting(waiting), order)
-    }
-
-    fn settle(&mut self, waiting: Option<Step>) -> Order {
-        let questions = self.streams().filter_map(|stream| {
-            let label = stream.label();
-            let (record, count) = self
-                .journal
-                .streams
-                .get(&label)
-                .zip(self.counts.get(&label))?;
-            (!record.is_settled_by(count)).then(|| question_about(stream, record, count))
-        });
-        // A remedy for an upstream also completes its mirrors.
-        let open = questions.min_by_key(|question| question.answers[0].steps.is_empty());
-        match (open, waiting) {
-            (None, None) => Order::End(Ending::Recovered),
-            (None, Some(step)) => self.offer(step),
-            (Some(_), _) if !self.is_attended => self.leave_open(),
-            (Some(question), waiting) => {
-                self.notices.push(Notice::Counts);
-                self.show(&question);
-                self.order(
-                    Phase::Settling(Box::new(question.clone()), waiting),
-                    Order::Decide(question),
-                )
-            }
-        }
-    }
-
-    fn take_settlement(
-        &mut self,
-        mut question: Step,
-        waiting: Option<Step>,
-        reply: &Reply,
-    ) -> Order {
-        let answer = match *reply {
-            Reply::Answer(index) if index < question.answers.len() => {
-                question.answers.swap_remove(index)
-            }
-            Reply::LookAgain => return self.count(waiting),
-            Reply::Answer(_) | Reply::Yes | Reply::Lost(_) | Reply::Skip | Reply::Stop => {
-                return self.leave_open();
-            }
-        };
-        let label = &question.streams[0];
-        if answer.kind == AnswerKind::Accept {
-            if let Some(count) = self.counts.get(label) {
-                self.journal.record(label).accept(count);
-            }
-            return self.settle(waiting);
-        } else if answer.steps.is_empty() {
-            return self.leave_open();
-        }
-        self.plan = Plan::new(answer.steps, true);
-        self.proceed()
-    }
-
-    fn leave_open(&self) -> Order {
-        let lacks_something = self.counts.iter().any(|(label, count)| {
-            let record = self.journal.streams.get(label);
-            let is_open = record.is_some_and(|record| !record.is_settled_by(count));
-            is_open && (count.lacking() > 0 || matches!(count, Count::Omitted(_)))
-        });
-        Order::End(if lacks_something {
-            Ending::Incomplete
-        } else {
-            Ending::Uncounted
-        })
     }
 }

@@ -9,6 +9,7 @@
 //!                             └→ something is missing: remedy, accept or stop
 //! ```
 
+mod counting;
 mod journal;
 mod machine;
 mod plan;

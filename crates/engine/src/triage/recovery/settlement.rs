@@ -25,7 +25,7 @@ pub(super) fn question_about(stream: &StreamTriage, record: &StreamRecord, count
         .filter_map(|lack| remedy_for(stream, record, lack))
         .collect();
     let repair = if steps.is_empty() {
-        "To stop, and keep the recovery open"
+        "To stop, and keep the recovery open, for example to raise a limit"
     } else {
         "To get it back"
     };

@@ -330,3 +330,16 @@ fn failed_triage_ends_unless_the_user_can_correct_it() {
         Order::End(Ending::Rejected(_))
     ));
 }
+
+#[test]
+fn recovery_that_gives_up_still_counts_what_it_has_repaired() {
+    let (mut world, mut recovery) = (World::with_restore(), attended(Journal::default()));
+    world.completion = Completion::Failed(String::from("refused"));
+    world.missing = 5;
+    let ending = world.drive(&mut recovery, MAX_ORDERS);
+    assert!(matches!(
+        ending,
+        Some(Ending::StepFailed(_) | Ending::Fruitless(_))
+    ));
+    assert_eq!(recovery.counts.values().map(Count::lacking).sum::<u64>(), 5);
+}
