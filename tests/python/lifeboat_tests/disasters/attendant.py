@@ -122,16 +122,21 @@ class Attendant(Operator):
 
     def needs_new_mirror(self, question: str) -> bool:
         """Whether a question is about a report that asks to create the mirror again."""
-        reports = re.findall(rf"^unknown +shop/{MIRROR}: .*", self.output, re.MULTILINE)
         is_named = re.search(rf"the report about .*shop/{MIRROR}\b", question)
-        return bool(is_named and reports and "and create it again" in reports[-1])
+        return bool(is_named and "create it again" in self.report_about_mirror())
+
+    def report_about_mirror(self) -> str:
+        reports = re.findall(rf"^unknown +shop/{MIRROR}: .*", self.output, re.MULTILINE)
+        return str(reports[-1]) if reports else ""
 
     async def replace_mirror(self) -> None:
         """Backs the mirror up, deletes it, and creates it again with its consumers."""
         self.actions.append("replace-mirror")
         self.commands += 1
         backup = f"lifeboat backup stream {MIRROR} by-hand-{self.commands}"
-        (await self.run(f"{backup} --context shop")).expect(0)
+        # A mirror that its server has set back has no intact snapshot.
+        if "keep a copy of its disk" not in self.report_about_mirror():
+            (await self.run(f"{backup} --context shop")).expect(0)
         shop = await self.site.login("shop")
         config = (await shop.api(f"STREAM.INFO.{MIRROR}"))["config"]
         consumers = (await shop.api(f"CONSUMER.NAMES.{MIRROR}"))["consumers"]
