@@ -56,7 +56,10 @@ class Count:
         messages = self.stored_in_time()
         older = {m.id for m in messages if self.is_from_before_failure(m)}
         least = len(older - self.sightings[-1].ids) if self.is_restored else 0
-        most = sum(map(self.was_lacking, messages))
+        first_look = self.sightings[0].time if self.sightings else self.ledger.failed_at
+        lost = {m.id for m in messages if m.stored_at < first_look}
+        lost -= self.ledger.on_disks[MIRROR]
+        most = sum(m.id in lost or self.was_lacking(m) for m in messages)
         return Figures(Bounds(least, most), Bounds(len(older), len(messages)))
 
     def is_from_before_failure(self, message: Message) -> bool:

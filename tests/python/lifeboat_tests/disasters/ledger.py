@@ -46,6 +46,8 @@ class Ledger:
     finished_jobs: set[str] = field(default_factory=set)
     # The IDs that each stream had at its backup.
     saved: dict[str, set[str]] = field(default_factory=dict)
+    # The IDs that the surviving disks had of each stream.
+    on_disks: dict[str, set[str]] = field(default_factory=dict)
     # The settings that were edited after the backup, and the consumers that were added.
     edits: dict[str, dict[str, object]] = field(default_factory=dict)
     new_consumers: dict[str, str] = field(default_factory=dict)

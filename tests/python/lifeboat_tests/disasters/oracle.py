@@ -27,6 +27,8 @@ from lifeboat_tests.disasters.workload import ACKNOWLEDGED, is_log
 from lifeboat_tests.systems.plain import Plain, until
 
 MIRROR_SECONDS = 60
+# Up to 2.12, a mirror whose upstream has gone back damages its own store.
+UNREAD_MIRROR = re.compile(rf"damaged snapshot of stream {MIRROR}: .* follows sequence")
 # What the output says of the jobs that a worker receives a second time.
 REPEAT_FIGURE = re.compile(rf"of shop/{QUEUE} will receive (\d+) finished")
 REPEAT_WARNING = re.compile(
@@ -107,7 +109,10 @@ class Oracle:
         lost = self.ledger.needed(known | set(ids)) - set(ids)
         row = self.table.get(stream)
         named = row.missing if row else Bounds(0, 0)
-        if len(lost) not in named or not (named.is_exact or stream == QUEUE):
+        if stream in (UPSTREAM, MIRROR) and UNREAD_MIRROR.search(self.output):
+            if "an incomplete count" not in self.summary:
+                yield "was not compared with the mirror, and the summary does not say so"
+        elif len(lost) not in named or not (named.is_exact or stream == QUEUE):
             verb = "lacks" if stream in self.streams else "is gone with"
             yield f"{verb} {len(lost)} messages that a source had, and the table names {named}"
         elif lost and is_log(stream):

@@ -6,6 +6,7 @@ import contextlib
 import json
 from dataclasses import dataclass
 
+from lifeboat_tests.disasters.draw import Fate
 from lifeboat_tests.disasters.ledger import MIRROR, UPSTREAM, find_ids
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.workload import ACKNOWLEDGED, CONSUMER_REPLICAS, is_log
@@ -52,12 +53,22 @@ async def find_served(site: Site) -> set[str]:
     return served
 
 
+def is_led_by_empty_server(site: Site, consumer: str) -> bool:
+    """Such a leader has reset the other replicas, although their files change later."""
+    fates = zip(site.nodes, site.disaster.fates)
+    empty = (node for node, fate in fates if fate in (Fate.EMPTY, Fate.WIPED))
+    logs = (site.processes[node].log.read_text() for node in empty)
+    election = f"new consumer leader for 'shop > {consumer}'"
+    return any(election in log.rpartition("Starting nats-server")[2] for log in logs)
+
+
 def find_ack_floors(site: Site, stream: str) -> dict[str, int]:
     floors = {}
     for consumer in CONSUMER_REPLICAS if is_log(stream) else ():
         # After two bytes of header come the two floors, each in one byte here.
         states = read_disks(site, f"{stream}/obs/{consumer}/o.dat")
-        if any(state[3:4] == bytes([2 * ACKNOWLEDGED]) for state in states):
+        is_on_disk = any(state[3:4] == bytes([2 * ACKNOWLEDGED]) for state in states)
+        if is_on_disk and not is_led_by_empty_server(site, f"{stream} > {consumer}"):
             floors[consumer] = 2 * ACKNOWLEDGED
         elif site.disaster.has_backup:
             floors[consumer] = ACKNOWLEDGED
@@ -66,8 +77,9 @@ def find_ack_floors(site: Site, stream: str) -> dict[str, int]:
 
 def find_remains_of(site: Site, stream: str, is_served: bool) -> Remains:
     ledger = site.ledger
-    ids = find_ids(b" ".join(read_disks(site, f"{stream}/msgs/*.blk")))
-    ids |= ledger.saved.get(stream, set())
+    blocks = read_disks(site, f"{stream}/msgs/*.blk")
+    ledger.on_disks[stream] = find_ids(b" ".join(blocks))
+    ids = ledger.on_disks[stream] | ledger.saved.get(stream, set())
     if is_served:
         ids |= ledger.content(stream)
     # A later message counts only if it was acknowledged, which the oracle checks.

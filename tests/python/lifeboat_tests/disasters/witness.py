@@ -64,10 +64,14 @@ class Witness:
         return min(times, default=math.inf)
 
     def before_repair(self, stream: str) -> list[Sighting]:
-        """Only an absent stream is restored without a question."""
+        """Without a sighting, the stream had at most messages from after the failure."""
         restored_at = self.first_restore_of(stream)
         sightings = self.sightings.get(stream, [])
         earlier = [sighting for sighting in sightings if sighting.time < restored_at]
         if earlier or restored_at == math.inf:
             return earlier
-        return [Sighting(restored_at, set())]
+        ledger = self.site.ledger
+        later = (
+            e.id for e in ledger.entries_of(stream) if e.sent_at > ledger.failed_at
+        )
+        return [Sighting(restored_at, set() if stream == MIRROR else set(later))]
