@@ -588,6 +588,19 @@ cases! {
     step_that_restores_an_older_backup_is_counted,
     #[ignore = "slow"]
     recovery_prints_its_tally_as_json,
+    #[ignore = "slow"]
+    stream_that_was_republished_is_restored_only_once,
+}
+
+cases! {
+    mirrored:
+    #[ignore = "slow"]
+    mirror_is_the_only_source_without_a_backup,
+    #[ignore = "slow"]
+    mirror_that_its_upstream_has_overtaken_is_restored,
+    mirror_has_a_message_that_a_salvage_lacks,
+    stream_that_sources_it_is_named,
+    jobs_of_a_hanging_worker_are_called_unknown,
 }
 
 cases! {
@@ -600,6 +613,7 @@ cases! {
     copies_of_renumbered_messages_are_not_missing,
     salvage_names_the_disk_that_a_preference_leaves_out,
     misspelled_pattern_of_a_backup_is_named,
+    position_from_before_a_wipe_skips_nothing,
 }
 
 cases! {
@@ -608,6 +622,11 @@ cases! {
     #[ignore = "slow"]
     replicated_streams_return_without_snapshots_and_updates,
     interest_stream_with_two_consumers_needs_updates,
+}
+
+cases! {
+    drill_backups:
+    backups_of_a_drill_need_an_option_elsewhere,
 }
 
 cases! {

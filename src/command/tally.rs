@@ -120,7 +120,7 @@ impl Counter<'_> {
         ui::status(&format!("counting {stream}"));
         let mut count = self.tallies.count(request).await;
         if let Count::Taken(tally) = &mut count {
-            for directory in tally.lacks.iter_mut().flat_map(|lack| &mut lack.directory) {
+            for directory in tally.directories_mut() {
                 *directory = self.repairs.source.lasting_name(directory);
             }
         }

@@ -81,6 +81,7 @@ enum Remark {
     Gone,
     Accepted(String),
     AcceptedLoss,
+    AcceptedUnknown,
     IncompleteStep,
     GapAfterBackup(String),
     GapBeforeFailure,
@@ -108,7 +109,13 @@ impl Remark {
             }
         };
         let accepted = record.accepted.clone().map(Self::Accepted);
-        let accepted_loss = record.accepted_loss.map(|_| Self::AcceptedLoss);
+        let accepted_loss = record.accepted_loss.map(|_| {
+            if record.accepts_unknown {
+                Self::AcceptedUnknown
+            } else {
+                Self::AcceptedLoss
+            }
+        });
         let incomplete = (record.is_incomplete && record.remedy == Remedy::Restored)
             .then_some(Self::IncompleteStep);
         [outcome, accepted, accepted_loss, incomplete, gap]
@@ -125,8 +132,11 @@ impl Remark {
             Self::Gone => format!("Lost, because no server and no backup has them: {streams}."),
             Self::Accepted(finding) => format!("Accepted for {streams}: {finding}."),
             Self::AcceptedLoss => format!("Accepted for {streams}: what the table shows."),
+            Self::AcceptedUnknown => format!(
+                "Accepted for {streams}: an incomplete count, so more can be missing than the table shows."
+            ),
             Self::IncompleteStep => format!(
-                "Unknown: whether the copies and consumers of {streams} work. Read the lines with `incomplete` above, and run the triage again in two minutes."
+                "Unknown: whether the lines with `incomplete` above still apply to {streams}. Read them, and run the triage again in two minutes."
             ),
             Self::GapAfterBackup(time) => {
                 format!(

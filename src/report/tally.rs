@@ -129,6 +129,8 @@ impl TallyRow {
                 reasons.join(", ")
             ));
         }
+        let unconfirmed = tally.unconfirmed.iter();
+        notes.extend(unconfirmed.map(|jobs| describe_unconfirmed(stream, jobs)));
         if !tally.changed_settings.is_empty() {
             let settings = tally.changed_settings.join(", ");
             notes.push(format!(
@@ -155,12 +157,15 @@ impl TallyRow {
         let missing: Value = lacks
             .map(|(lack, command)| lack_json(lack, command.as_deref()))
             .collect();
+        let unconfirmed = tally.unconfirmed.iter();
+        let unconfirmed: Value = unconfirmed.map(|jobs| lack_json(jobs, None)).collect();
         json!({
             "stream": self.stream,
             "unknown": null,
             "came_back": tally.came_back,
             "kept": tally.kept,
             "finished": tally.finished,
+            "unconfirmed": unconfirmed,
             "expired": tally.expired,
             "replaced": tally.replaced,
             "deleted": tally.deleted,
@@ -195,6 +200,17 @@ fn describe_lack(lack: &Lack, command: Option<&str>) -> String {
     };
     let command = command.map(|command| format!(": {command}"));
     format!("{amount}, which {place}{}", command.unwrap_or_default())
+}
+
+fn describe_unconfirmed(stream: &str, jobs: &Lack) -> String {
+    format!(
+        "Unknown: whether the workers of {stream} have acknowledged {} of those, because only deliveries can be counted. \
+         If a worker was failing, run `lifeboat republish` on {} with --from {} --to {}.",
+        jobs.undecided,
+        jobs.directory.clone().unwrap_or_default().display(),
+        jobs.sequences.start(),
+        jobs.sequences.end()
+    )
 }
 
 fn lack_json(lack: &Lack, command: Option<&str>) -> Value {

@@ -107,7 +107,7 @@ impl<'a> Counter<'a> {
         if let Count::Taken(tally) = &mut count {
             tally.unread.extend(unread);
             // The export of a point is temporary.
-            for directory in tally.lacks.iter_mut().flat_map(|lack| &mut lack.directory) {
+            for directory in tally.directories_mut() {
                 if let Some(place) = place_of(directory) {
                     *directory = place;
                 }

@@ -46,6 +46,18 @@ impl BackupFiles {
             .is_some_and(|file| file.salvage.is_some())
     }
 
+    /// Returns the sequences that a salvage has found in no source intact, without an unknown end.
+    #[doc(hidden)]
+    pub fn damaged_sequences(&self) -> crate::Sequences {
+        let record = self.manifest_file().and_then(|file| file.salvage);
+        let last_sequence = self.manifest.as_ref().map_or(0, |own| own.last_sequence);
+        let mut damaged = crate::Sequences::new();
+        for (first, last) in record.into_iter().flat_map(|record| record.lost_sequences) {
+            damaged.insert_range(first..=last.unwrap_or(last_sequence).min(last_sequence));
+        }
+        damaged
+    }
+
     fn manifest_file(&self) -> Option<ManifestFile> {
         let directory = match self.path.is_dir() {
             true => &self.path,

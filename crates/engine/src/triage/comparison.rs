@@ -64,6 +64,10 @@ impl Situation {
         );
         self.misfits = misfits;
         self.add_forks(forks);
+        if !self.forks.is_empty() {
+            // These copies can need a restore too.
+            self.misfits = (self.compare_saved_copies(logins, (backups, options), deadline)).await;
+        }
         for (id, name) in &self.names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
             let mut absences = compare_with_backups(

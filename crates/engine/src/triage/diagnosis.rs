@@ -68,6 +68,7 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
     loop {
         let changed = Vec::from_iter(keys.iter().filter_map(|key| {
             let own = stream(key).judge_mirror(&findings);
+            let own = own.or_else(|| stream(key).judge_forked_mirror(&findings));
             Some((
                 key.clone(),
                 own.or_else(|| stream(key).judge_restored_copy(&findings))?,

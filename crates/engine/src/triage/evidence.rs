@@ -13,6 +13,8 @@ pub struct Evidence {
     /// Whether a responding server has the stream.
     pub(super) exists: bool,
     pub(super) is_mirror: bool,
+    /// The `ACCOUNT/STREAM` of its upstream, if it is a mirror with messages that the upstream has lost.
+    pub(super) parted_upstream: Option<String>,
     /// The backup that shows what it lacks, or can show that after a salvage.
     pub(super) backup: Option<BackupPlace>,
     /// The options with which a command reaches its account.

@@ -64,10 +64,23 @@ impl Stream<'_> {
         };
         let finding = match self.best_backup() {
             Some(backup) => self.restore(backup, &reason),
-            None => Finding::new(NeedsSalvage, format!("{reason}, and {UNSAVED}"))
-                .needing(Need::Backup, []),
+            None => Finding::new(
+                NeedsSalvage,
+                format!("{reason}, and {}", self.describe_unsaved()),
+            )
+            .needing(Need::Backup, []),
         };
         self.acceptable(finding, self.absences().next())
+    }
+
+    fn describe_unsaved(self) -> String {
+        match self.find_filled_mirror() {
+            Some(mirror) => format!(
+                "no usable backup was found; keep its mirror {}, whose backup `lifeboat republish` can publish to a new stream",
+                self.situation.label(mirror)
+            ),
+            None => UNSAVED.to_owned(),
+        }
     }
 
     /// A server reports dropped messages for as long as it has the stream, so only a restore ends that.
@@ -154,9 +167,11 @@ impl Stream<'_> {
         let finding = if self.is_new_copy(seen) {
             Finding::new(Unknown, replaced)
         } else if Self::has_more_than(seen, backup) {
-            let need = match Self::has_begun_after(seen, backup) {
-                true => Need::ChoiceOfHistory,
-                false => Need::Republication,
+            // Nothing can be published to a mirror.
+            let need = if Self::has_begun_after(seen, backup) || seen.info.mirror.is_some() {
+                Need::ChoiceOfHistory
+            } else {
+                Need::Republication
             };
             choice(need, backup, replaced)
         } else {

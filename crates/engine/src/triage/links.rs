@@ -11,7 +11,7 @@ use super::stream::Stream;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::reader_of;
 use crate::links::{
-    Comparison, Lead, Link, Stall, Verdict, describe_reset, describe_surplus,
+    Comparison, Fork, Lead, Link, Stall, Verdict, describe_reset, describe_surplus,
     is_set_back_by_server, recreation_warning, restart_source,
 };
 use lifeboat_archive::model::RetentionPolicy;
@@ -96,6 +96,23 @@ impl<'a> Stream<'a> {
             .or_else(|| self.describe_silence())
             .or_else(|| self.describe_waiting_consumer())
             .or_else(|| links.iter().find_map(|link| self.describe_stall(link)))
+    }
+
+    /// Returns the upstream of a mirror that is ahead of it, or has other messages at its sequences.
+    pub(super) fn parted_upstream(self) -> Option<StreamKey> {
+        let config = self.situation.seen(self.key)?.info.settings().mirror()?;
+        let link = self.judge_link(config)?;
+        let has_parted =
+            matches!(link.verdict, Verdict::Parted(_)) || link.verdict.lead().is_some();
+        link.upstream.filter(|_| has_parted)
+    }
+
+    /// Returns a running mirror of this stream that has messages.
+    pub(super) fn find_filled_mirror(self) -> Option<&'a StreamKey> {
+        let streams = self.situation.observed.last.streams.iter();
+        let mut filled = streams.filter(|(_, seen)| seen.info.state.messages > 0);
+        let mirrors_it = |key| self.situation.links().mirrored(key).as_ref() == Some(self.key);
+        filled.find(|(key, _)| mirrors_it(key)).map(|(key, _)| key)
     }
 
     /// Returns the words before a remedy that a restart of a source can make unnecessary.
@@ -279,6 +296,30 @@ impl<'a> Stream<'a> {
         let chain = std::iter::successors(Some(key.clone()), upstream_of).take(findings.len());
         let ends = chain.map_while(|one| findings.get(&one)?.end(situation, &one));
         ends.max()
+    }
+
+    /// Offers a restore to a mirror that has other messages than its upstream, if a backup from before their difference fits.
+    pub(super) fn judge_forked_mirror(self, findings: &Findings) -> Option<Finding> {
+        let (situation, own) = (self.situation, &findings[self.key]);
+        let (key, fork) = situation.forks.get(self.key)?;
+        let upstream = findings
+            .get(key)
+            .filter(|finding| finding.case == Healthy)?;
+        if own.need != Need::Attention || self.parted_upstream().is_none() {
+            return None;
+        }
+        let mut end = upstream.end(situation, key)?;
+        if let Fork::Differs(sequence) = fork {
+            end = end.min(sequence.saturating_sub(1));
+        }
+        let restore = self.restore(self.backup_up_to(end, (key, upstream))?, "");
+        (restore.need == Need::Restore(Basis::Suspicion)).then(|| Finding {
+            case: Unknown,
+            detail: own.detail.clone(),
+            dismissals: own.dismissals.clone(),
+            acceptances: own.acceptances.clone(),
+            ..restore
+        })
     }
 
     /// Finds a mirror that is ahead of its upstream, or will be after the restore of that.

@@ -154,7 +154,13 @@ impl Draft<'_> {
         if !copies.is_empty() {
             let reason = ". A copy can have messages that are in no other backup; `lifeboat republish` adds those after the restore.";
             let backups = self.backups_of(&copies, reason);
-            self.steps.extend(backups.into_iter().map(|(step, _)| step));
+            // Servers up to 2.12 damage a mirror whose upstream has gone back.
+            let fallback = "copy the disks of its servers before you continue";
+            self.steps.extend(
+                backups
+                    .into_iter()
+                    .map(|(step, _)| step.with_fallback(fallback)),
+            );
             for (_, step) in &mut restores {
                 step.add_sentence("If exit code 12 says that a copy is ahead, continue: the next plan deals with that.");
             }

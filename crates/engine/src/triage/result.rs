@@ -257,6 +257,9 @@ pub struct Step {
     /// The sentences of its text that concern only a person who types the commands.
     #[serde(skip)]
     pub(super) manual_sentences: Vec<String>,
+    /// What a person does instead if its command fails.
+    #[serde(skip)]
+    pub(super) fallback: Option<&'static str>,
 }
 
 /// One way to decide.
@@ -315,6 +318,7 @@ impl Step {
             output: None,
             is_output_compared: false,
             manual_sentences: Vec::new(),
+            fallback: None,
         }
     }
 
@@ -332,6 +336,13 @@ impl Step {
     pub(super) fn add_manual_sentence(&mut self, sentence: &str) {
         self.add_sentence(sentence);
         self.manual_sentences.push(format!(" {sentence}"));
+    }
+
+    /// Lets the plan continue after a failure, and a person do something else.
+    pub(super) fn with_fallback(mut self, fallback: &'static str) -> Self {
+        self.fallback = Some(fallback);
+        self.add_manual_sentence(&format!("If that fails, {fallback}."));
+        self
     }
 
     /// Returns the step as `--apply` shows it.

@@ -74,7 +74,7 @@ impl Situation {
         misfits
     }
 
-    /// Returns the upstream of a copy that can need a restore: it is gone, has gone back, or is a mirror that is ahead.
+    /// Returns the upstream of a copy that can need a restore: it is gone, has gone back, has other messages, or is a mirror that is ahead.
     fn find_staying(
         &self,
         logins: &AccountLogins,
@@ -88,7 +88,8 @@ impl Situation {
             let reached = own.info.state.reached_sequence();
             let lead = Link::between(reached, info.state.last_seq).judge().lead();
             let is_ahead = own.info.mirror.is_some() && lead.is_some();
-            own.info.state.messages > 0 && saved.last_sequence <= reached && !is_ahead
+            let has_parted = is_ahead || self.forks.contains_key(copy);
+            own.info.state.messages > 0 && saved.last_sequence <= reached && !has_parted
         });
         let is_readable =
             self.call().is_led() && info.is_from_leader() && !self.is_set_back(upstream);

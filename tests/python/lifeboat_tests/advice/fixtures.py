@@ -48,7 +48,7 @@ async def consume(
 async def add_worker(
     shop: Plain, stream: str, name: str = "worker", **config: object
 ) -> None:
-    config |= {"durable_name": name, "ack_policy": "explicit"}
+    config = {"durable_name": name, "ack_policy": "explicit"} | config
     body = {"stream_name": stream, "config": config}
     assert await shop.api(f"CONSUMER.CREATE.{stream}.{name}", body)
 

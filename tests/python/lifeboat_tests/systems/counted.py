@@ -216,3 +216,20 @@ async def copies_of_renumbered_messages_are_not_missing(path: Path) -> None:
         rows = (await servers.expect(0, restore)).json["tally"]
         assert [figures(row) for row in rows] == [(20, 3, 0)] * 2, rows
         await expect_messages(shop, "ALL", payloads)
+
+
+async def position_from_before_a_wipe_skips_nothing(path: Path) -> None:
+    """The consumer has the position of its backup, which can be a leftover."""
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start(servers)
+        payloads = []
+        for backup in ("old", "new"):
+            await shop.api("STREAM.DELETE.ORDERS")
+            await shop.create("ORDERS")
+            await add_worker(shop, "ORDERS", ack_policy="all")
+            payloads += await publish(shop, "ORDERS", 10)
+            await consume(shop, "ORDERS", 4)
+            await servers.expect(0, f"backup stream ORDERS {backup} {SHOP}")
+
+        await servers.expect(0, f"restore stream old {KEEP_NEWER} {SHOP}")
+        assert await consume(shop, "ORDERS", 16) == payloads[4:]

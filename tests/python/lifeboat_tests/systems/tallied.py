@@ -280,3 +280,20 @@ async def recovery_prints_its_tally_as_json(path: Path) -> None:
         [row] = result["tally"]
         assert result["recovered"], result
         assert (row["stream"], row["came_back"]) == ("shop/ORDERS", 20), row
+
+
+async def stream_that_was_republished_is_restored_only_once(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS", duplicate_window=10**8)
+        payloads = await shop.publish("ORDERS", 20)
+        await servers.expect(0, f"backup system b/1 {servers.logins()}")
+        await shop.api("STREAM.PURGE.ORDERS")
+        await asyncio.sleep(1)
+        await servers.expect(0, "republish b/1/shop/ORDERS --context shop")
+        await servers.expect(0, f"backup system b/2 {servers.logins()}")
+
+        code, output = await attend(servers)
+        assert (code, output.count("DESTRUCTIVE")) == (0, 1), output
+        assert await shop.read("ORDERS") == payloads
+        await servers.expect(0, f"triage --backups b {servers.logins()}")

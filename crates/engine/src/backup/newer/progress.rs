@@ -100,7 +100,12 @@ impl Progress {
             progress.possible_repeats = 0;
             progress.lacks_count = false;
         }
-        progress.skip_unreachable(&awaited);
+        // A consumer can survive the wipe of its stream, with a position that says nothing about the new messages.
+        let has_old_position = layout.history == History::Parted
+            && saved.is_some_and(|saved| saved.state.delivered == live.state.delivered);
+        if !has_old_position {
+            progress.skip_unreachable(&awaited);
+        }
         progress
     }
 

@@ -93,6 +93,7 @@ impl Census<'_> {
         let (republished, mut restored) = (Mutex::new(Sequences::new()), Sequences::new());
         let mut absent = vec![Sequences::new(); self.sources.len()];
         let mut places = vec![Places::default(); self.sources.len()];
+        let is_mirror: Vec<_> = self.sources.iter().map(Source::is_mirror).collect();
         let key_of = |side, message: &Message<'_>| {
             let id = MessageId::of(message);
             if side == SNAPSHOT && id.time_ns < message.time_ns && message.time_ns >= self.began_ns
@@ -101,16 +102,22 @@ impl Census<'_> {
             }
             Some([id.time_ns.cast_unsigned(), id.content])
         };
+        let mut mirrored_before = Sequences::new();
+        let was_mirror = self.before().is_some() && is_mirror[0];
         join(&sides, self.scratch, key_of, |records| {
-            add_absent(records, &mut absent);
+            add_absent(records, &is_mirror, &mut absent);
             add_places(records, &mut places);
+            let present = records.iter().filter(|record| record.side == SNAPSHOT);
+            let present = present.map(|record| record.sequence);
             if self.is_restored(records) {
-                let present = records.iter().filter(|record| record.side == SNAPSHOT);
-                restored.extend(present.map(|record| record.sequence));
+                restored.extend(present);
+            } else if was_mirror && records.iter().any(|record| record.side == SNAPSHOT + 1) {
+                // What was published again from a mirror has never left it.
+                mirrored_before.extend(present);
             }
         })?;
         Ok(Presence {
-            returned: restored | take(&republished),
+            returned: (restored | take(&republished)) - mirrored_before,
             absent,
             places,
         })
@@ -222,10 +229,13 @@ impl Census<'_> {
 }
 
 /// A coarse clock can give equal messages the same time. If a source has three of them and the snapshot two, the third is absent.
-fn add_absent(records: &[Record], absent: &mut [Sequences]) {
+/// But a mirror has copied the same message twice if a restore of its upstream has given that another sequence.
+fn add_absent(records: &[Record], is_mirror: &[bool], absent: &mut [Sequences]) {
     let mut covered = 0;
     for side in records.chunk_by(|record, next| record.side == next.side) {
-        if let Some(source) = side[0].side.checked_sub(1) {
+        if let Some(source) = side[0].side.checked_sub(1)
+            && !(is_mirror[source] && covered > 0)
+        {
             absent[source].extend(side.iter().skip(covered).map(|record| record.sequence));
         }
         covered = covered.max(side.len());
@@ -260,22 +270,27 @@ fn key_if_unmarkable(message: &Message<'_>, size_limit: u64) -> Option<Key> {
     (size + MAX_MARK_BYTES > size_limit).then(|| [0, MessageId::of(message).content])
 }
 
+impl Lack {
+    fn of(source: &Source, missing: &Sequences, undecided: &Sequences) -> Option<Self> {
+        let lacking = missing | undecided;
+        let is_saved = !matches!(source.kind, SourceKind::Upstream(_));
+        Some(Self {
+            kind: source.kind.clone(),
+            directory: is_saved.then(|| source.backup.files.path.clone()),
+            missing: missing.len(),
+            undecided: undecided.len(),
+            sequences: lacking.min()?..=lacking.max()?,
+        })
+    }
+}
+
 impl Tally {
     fn add(&mut self, source: &Source, fates: &Fates) {
         self.finished += fates.finished;
         self.expired += fates.expired;
         self.replaced += fates.replaced;
-        let lacking = &fates.missing | &fates.undecided;
-        if let Some((first, last)) = lacking.min().zip(lacking.max()) {
-            let is_saved = !matches!(source.kind, SourceKind::Upstream(_));
-            self.lacks.push(Lack {
-                kind: source.kind.clone(),
-                directory: is_saved.then(|| source.backup.files.path.clone()),
-                missing: fates.missing.len(),
-                undecided: fates.undecided.len(),
-                sequences: first..=last,
-            });
-        }
+        (self.lacks).extend(Lack::of(source, &fates.missing, &fates.undecided));
+        (self.unconfirmed).extend(Lack::of(source, &Sequences::new(), &fates.delivered));
     }
 
     fn compare_setup(&mut self, before: &StreamBackup, snapshot: &StreamBackup) -> Result<()> {

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 use serde_json::{Map, Value};
 
 use super::jobs::Work;
+use super::result::SourceKind;
 use super::source::Source;
 use crate::backup::compare::missing_messages::SCHEDULE_HEADER;
 use crate::backup::error::Result;
@@ -27,6 +28,8 @@ pub(super) struct Fates {
     pub(super) replaced: u64,
     pub(super) missing: Sequences,
     pub(super) undecided: Sequences,
+    /// The finished jobs for which a count of deliveries is the only evidence.
+    pub(super) delivered: Sequences,
 }
 
 pub(super) struct Inquest<'a> {
@@ -58,8 +61,11 @@ impl Inquest<'_> {
         if model.meaning == Meaning::Jobs {
             let work = Work::of(self.source, self.snapshot, self.before)?
                 .without_later_jobs(self.republished_and_gone);
-            let unfinished =
-                work.find_unfinished(&work.find_waiting_on_disks(&rest, self.all_sources))?;
+            let waiting = work.find_waiting_on_disks(&rest, self.all_sources);
+            let unfinished = work.find_unfinished(&waiting)?;
+            if self.source.kind != SourceKind::Replaced {
+                fates.delivered = waiting - &unfinished.possibly - &unfinished.certainly;
+            }
             fates.undecided = unfinished.possibly - &unfinished.certainly;
             fates.missing = unfinished.certainly;
             fates.finished = rest.len() - fates.missing.len() - fates.undecided.len();

@@ -18,6 +18,7 @@ use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::Staging;
 
 /// A snapshot of this size is always taken.
@@ -129,13 +130,14 @@ impl Sources<'_> {
     async fn add_relatives(&mut self, stream: &StreamInfo, account: &[StreamInfo]) -> Result<()> {
         let is_mirror = |source: &mut Source| source.kind.is_relative();
         let saved_mirrors: Vec<_> = self.opened.extract_if(.., is_mirror).collect();
-        let Some(end_ns) = self.end_ns().filter(|_| !stream.settings().is_queue()) else {
+        if stream.settings().is_queue() {
             return Ok(());
-        };
+        }
+        let end_ns = self.end_ns();
         let family = Family {
             stream,
             account,
-            window_ns: end_ns.saturating_add(1)..=self.request.began_ns,
+            window_ns: end_ns.map_or(0, |end_ns| end_ns.saturating_add(1))..=self.request.began_ns,
         };
 
         for mirror in saved_mirrors {
@@ -144,6 +146,14 @@ impl Sources<'_> {
         }
         for mirror in family.mirrors() {
             self.add_relative(mirror).await?;
+        }
+        self.add_damaged_sequences_to_mirrors();
+        self.uncompared
+            .extend(family.sourcing_streams().map(|name| {
+                format!("{name}, which has it as a source, and can have messages that it has lost")
+            }));
+        if end_ns.is_none() {
+            return Ok(());
         }
         let mut upstreams = Vec::new();
         for upstream in family.upstreams() {
@@ -161,6 +171,19 @@ impl Sources<'_> {
             self.add_relative(upstream).await?;
         }
         Ok(())
+    }
+
+    /// A mirror has the sequences of its upstream, so it can have the messages that a salvage has found damaged.
+    fn add_damaged_sequences_to_mirrors(&mut self) {
+        let (mirrors, others): (Vec<_>, Vec<_>) =
+            (self.opened.iter_mut()).partition(|source| source.kind.is_relative());
+        let mut damaged = Sequences::new();
+        for source in others {
+            damaged |= source.backup.files.damaged_sequences();
+        }
+        for mirror in mirrors {
+            mirror.messages |= &mirror.backup.scan.live & &damaged;
+        }
     }
 
     /// Returns the time of the last message in the backups, or else in the salvages.

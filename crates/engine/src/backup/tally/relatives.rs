@@ -1,7 +1,8 @@
 //! Finds the mirrors and upstreams that a stream can be compared with.
 //!
 //! Each of them has its own limits, so it can keep what the stream had removed before its backups. Only their messages from between
-//! the backups and the recovery count. Queues are left out, because nothing shows which copied jobs they have finished.
+//! the backups and the recovery count. Without a backup, all messages of a mirror count. Queues are left out, because nothing shows
+//! which copied jobs they have finished.
 
 use std::ops::RangeInclusive;
 
@@ -40,6 +41,16 @@ impl<'a> Family<'a> {
             info,
             filter: self.within_window(),
         })
+    }
+
+    /// Returns the streams that have it as a source. Their copies have other times and sequences, so they are not compared.
+    pub(super) fn sourcing_streams(&self) -> impl Iterator<Item = &'a str> {
+        let is_own =
+            |link: &Value| link["name"] == self.stream.name() && link["external"].is_null();
+        let sources_it = move |info: &&StreamInfo| {
+            info.settings().has_sources() && info.settings().links().any(is_own)
+        };
+        self.account.iter().filter(sources_it).map(StreamInfo::name)
     }
 
     /// Returns each upstream, or why it can't be compared.

@@ -32,6 +32,8 @@ pub struct Tally {
     /// Another disk or backup of a salvage proves their deletion.
     pub deleted: u64,
     pub lacks: Vec<Lack>,
+    /// The finished jobs for which a count of deliveries is the only evidence, as undecided ones. A worker can have rejected them.
+    pub unconfirmed: Vec<Lack>,
     /// Sequences that are damaged in all sources of a salvage.
     pub destroyed: u64,
     /// The settings that differ from those before the recovery.
@@ -89,6 +91,14 @@ impl Count {
             Self::Omitted(_) => false,
             Self::Failed(_) => true,
         }
+    }
+}
+
+impl Tally {
+    /// Returns the directories that it names.
+    pub fn directories_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let lacks = self.lacks.iter_mut().chain(&mut self.unconfirmed);
+        lacks.flat_map(|lack| &mut lack.directory)
     }
 }
 

@@ -6,7 +6,7 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::offline::{MessageFilter, is_mirror};
 
 pub(super) struct Source {
     pub(super) kind: SourceKind,
@@ -36,6 +36,10 @@ impl Source {
             Ok(Self { messages, ..self })
         })
         .await?
+    }
+
+    pub(super) fn is_mirror(&self) -> bool {
+        self.backup.config().is_ok_and(is_mirror)
     }
 
     pub(super) fn content(&self) -> Content<'_> {

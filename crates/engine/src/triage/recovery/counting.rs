@@ -1,26 +1,70 @@
 //! The transitions of a recovery around its tallies.
 
+use super::journal::StreamRecord;
 use super::machine::{Phase, Recovery};
 use super::plan::Plan;
 use super::protocol::{Ending, Notice, Order, Reply};
 use super::settlement::question_about;
 use crate::backup::Count;
-use crate::triage::result::{AnswerKind, Step, StreamTriage};
+use crate::triage::result::{Action, AnswerKind, Step, StreamTriage};
 
 impl Recovery {
     fn streams(&self) -> impl Iterator<Item = &StreamTriage> {
         self.triage.iter().flat_map(|triage| &triage.streams)
     }
 
-    /// Counts the streams of the step that is `waiting`, or else all.
+    fn needs_tally(&self, label: &str) -> bool {
+        let record = self.journal.streams.get(label);
+        record.is_some_and(StreamRecord::needs_tally)
+    }
+
+    /// Counts the streams that a step is `waiting` for, or else all.
     pub(super) fn count(&mut self, waiting: Option<Step>) -> Order {
-        let is_counted = |label: &String| match &waiting {
-            Some(step) => step.streams.contains(label),
-            None => (self.journal.streams.get(label)).is_some_and(|record| record.needs_tally()),
+        let labels = match &waiting {
+            Some(step) if step.action == Action::Decide => self.upstreams_at_stake(step),
+            Some(step) => step.streams.clone(),
+            None => {
+                let labels = self.journal.streams.keys();
+                labels
+                    .filter(|label| self.needs_tally(label))
+                    .cloned()
+                    .collect()
+            }
         };
-        let streams = self.streams().filter(|stream| is_counted(&stream.label()));
+        let streams = self
+            .streams()
+            .filter(|stream| labels.contains(&stream.label()));
         let order = Order::Count(streams.cloned().collect());
         self.order(Phase::Counting(waiting), order)
+    }
+
+    /// A decision can lead to the deletion of a mirror, which can have the only copy of its upstream's messages.
+    pub(super) fn upstreams_at_stake(&self, decision: &Step) -> Vec<String> {
+        let streams = self.streams();
+        let mirrors = streams.filter(|stream| decision.streams.contains(&stream.label()));
+        let upstreams = mirrors.filter_map(|mirror| mirror.evidence.parted_upstream.clone());
+        upstreams.filter(|label| self.needs_tally(label)).collect()
+    }
+
+    /// Returns the steps that accept a difference, if the repair of this decision has run already. A stream can differ from its
+    /// backup and lack nothing, for example because its messages were published again.
+    pub(super) fn closure_after_repair(&self, decision: &Step) -> Option<Vec<Step>> {
+        let [label] = &decision.streams[..] else {
+            return None;
+        };
+        let attempts = &self.journal.streams.get(label)?.attempts;
+        let steps_of = |kind| {
+            let answer = decision.answers.iter().find(|answer| answer.kind == kind);
+            answer.map(|answer| &answer.steps)
+        };
+        let mut repairs = steps_of(AnswerKind::Repair)?.iter();
+        let has_run = repairs.any(|step| {
+            step.command
+                .as_ref()
+                .is_some_and(|line| attempts.contains(line))
+        });
+        let closure = steps_of(AnswerKind::Accept)?;
+        (has_run && closure.first()?.action == Action::Accept).then(|| closure.clone())
     }
 
     /// The steps so far can have left messages in a directory that only a tally names.
@@ -43,6 +87,7 @@ impl Recovery {
         let open = questions.min_by_key(|question| question.answers[0].steps.is_empty());
         match (open, waiting) {
             (None, None) => Order::End(Ending::Recovered),
+            (None, Some(step)) if step.action == Action::Decide => self.decide(step),
             (None, Some(step)) => self.offer(step),
             (Some(_), _) if !self.is_attended => self.leave_open(),
             (Some(question), waiting) => {

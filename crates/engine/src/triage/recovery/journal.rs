@@ -64,6 +64,8 @@ pub struct StreamRecord {
     was_absent: bool,
     /// Whether a step has saved it from a disk or a server.
     was_saved: bool,
+    /// Whether a mirror has had messages of an earlier history of the stream.
+    has_parted_mirror: bool,
     pub has_lost_quorum: bool,
     /// Whether a step has said that it lacks something. That matters only without a tally.
     pub is_incomplete: bool,
@@ -72,7 +74,7 @@ pub struct StreamRecord {
     /// How many of the messages and consumers that a tally has missed the user has accepted as lost.
     pub accepted_loss: Option<u64>,
     /// Whether the user has also accepted that the count was incomplete.
-    accepts_unknown: bool,
+    pub accepts_unknown: bool,
     /// The commands that have added what they can, so that a tally does not offer them again.
     pub(super) attempts: BTreeSet<String>,
 }
@@ -96,7 +98,11 @@ impl StreamRecord {
 
     /// Whether the recovery has anything to compare the stream with.
     pub(super) fn needs_tally(&self) -> bool {
-        self.remedy >= Remedy::Republished || self.was_saved
+        // A user who has given up the backup does not want the same history from a mirror.
+        let is_given_up = self.accepted.is_some() && !self.sources.is_empty();
+        self.remedy >= Remedy::Republished
+            || self.was_saved
+            || (self.has_parted_mirror && !is_given_up)
     }
 
     /// Whether a count shows nothing that the user has to decide about.
@@ -130,6 +136,9 @@ impl Journal {
             .iter()
             .filter(|stream| stream.case != Case::Healthy)
         {
+            if let Some(upstream) = &stream.evidence.parted_upstream {
+                self.record(upstream).has_parted_mirror = true;
+            }
             let record = self.streams.entry(stream.label()).or_default();
             record.has_lost_quorum |=
                 stream.case != Case::Unknown && stream.missing.contains(&Condition::Quorum);

@@ -178,10 +178,15 @@ impl Recovery {
                 {
                     break;
                 }
-                Action::Decide => {
-                    self.show(&step);
-                    return self.order(Phase::Deciding(step.clone()), Order::Decide(step));
+                Action::Decide if !self.upstreams_at_stake(&step).is_empty() => {
+                    return self.count(Some(step));
                 }
+                Action::Decide => match self.closure_after_repair(&step) {
+                    Some(steps) => self.plan.close_with(steps),
+                    None => return self.decide(step),
+                },
+                // The tally offers the messages of a replaced mirror, with a command.
+                Action::Republish if step.command.is_none() => {}
                 Action::CheckNode => {
                     self.show(&step);
                     let question = Order::CheckServer(step.node.unwrap_or_default());
@@ -206,6 +211,11 @@ impl Recovery {
             return self.give_up(Ending::Fruitless(self.fruitless_plans));
         }
         Order::Pause(TRIAGE_PAUSE)
+    }
+
+    pub(super) fn decide(&mut self, step: Step) -> Order {
+        self.show(&step);
+        self.order(Phase::Deciding(step.clone()), Order::Decide(step))
     }
 
     fn take_decision(&mut self, mut step: Step, reply: &Reply) -> Order {
@@ -286,6 +296,10 @@ impl Recovery {
         self.journal.running_restore = None;
         self.note_change();
         match completion {
+            Completion::Failed(_) if let Some(fallback) = step.fallback => self.offer(Step::new(
+                Action::Inspect,
+                format!("That has failed, so {fallback}."),
+            )),
             Completion::Failed(reason) if step.repeat_seconds == 0 => {
                 self.journal.add_attempt(step);
                 self.give_up(Ending::StepFailed(reason))

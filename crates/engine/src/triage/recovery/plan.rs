@@ -55,6 +55,12 @@ impl Plan {
         Self::new(vec![step.by(restore)], true)
     }
 
+    /// Continues with steps that accept a difference, if a tally misses nothing.
+    pub(super) fn close_with(&mut self, steps: Vec<Step>) {
+        self.steps = steps.into();
+        self.is_repair = true;
+    }
+
     /// The other steps are for a server that has its disk.
     pub(super) fn keep_only_checks(&mut self) {
         let checks = (self.steps.iter()).take_while(|step| step.action == Action::CheckNode);
