@@ -120,6 +120,7 @@ async fn prepare(builder: ClusterBuilder) -> Result<Cluster> {
         accepts_leaf_nodes: builder.accepts_leaf_nodes,
         hub: hub_urls,
         unique_tag: builder.unique_tag,
+        common_tag: builder.common_tag,
         encryption_key: builder.encryption_key.or(has_key.then(new_password)),
         file,
         storage_limits: builder.storage_limits,

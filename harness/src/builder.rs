@@ -40,6 +40,7 @@ pub struct ClusterBuilder {
     pub(crate) server_binary: Option<ServerBinary>,
     pub(crate) tags: Vec<Vec<String>>,
     pub(crate) unique_tag: Option<String>,
+    pub(crate) common_tag: Option<String>,
     pub(crate) domain: Option<String>,
     pub(crate) accepts_leaf_nodes: bool,
     /// The cluster to which the nodes connect as leaf nodes.
@@ -78,6 +79,7 @@ impl Default for ClusterBuilder {
             server_binary: None,
             tags: Vec::new(),
             unique_tag: None,
+            common_tag: None,
             domain: None,
             accepts_leaf_nodes: false,
             hub: None,
@@ -255,6 +257,14 @@ impl ClusterBuilder {
     #[must_use]
     pub fn unique_tag(mut self, prefix: impl Into<String>) -> Self {
         self.unique_tag = Some(prefix.into());
+        self
+    }
+
+    /// Gives a tag to all nodes, also to those that are added later.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn common_tag(mut self, tag: impl Into<String>) -> Self {
+        self.common_tag = Some(tag.into());
         self
     }
 

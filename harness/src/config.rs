@@ -59,6 +59,8 @@ pub(crate) struct ClusterSettings {
     pub(crate) hub: Vec<String>,
     /// The prefix of the tags that must differ between the replicas of a stream.
     pub(crate) unique_tag: Option<String>,
+    /// A tag of all nodes.
+    pub(crate) common_tag: Option<String>,
     /// The key for encryption at rest.
     pub(crate) encryption_key: Option<String>,
     /// Maximum number of bytes that streams may reserve on each node, on disk and in memory.
@@ -182,7 +184,12 @@ fn tags(cluster: &ClusterSettings, node: &NodeSettings) -> impl Iterator<Item = 
     let has_it = |tag: &String| tag.to_lowercase().starts_with(&prefix);
     let is_missing = !prefix.is_empty() && !node.tags.iter().any(has_it);
     let own = is_missing.then(|| format!("{prefix}{}", node.name));
-    node.tags.iter().cloned().chain(own).map(|tag| quote(&tag))
+    let added = own.into_iter().chain(cluster.common_tag.clone());
+    node.tags
+        .iter()
+        .cloned()
+        .chain(added)
+        .map(|tag| quote(&tag))
 }
 
 /// Returns the `jetstream` block of one node.

@@ -55,6 +55,7 @@ impl Cluster {
             accepts_leaf_nodes: false,
             hub: Vec::new(),
             unique_tag: None,
+            common_tag: None,
             encryption_key: None,
             storage_limits: None,
             file: FileSettings::default(),

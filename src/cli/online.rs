@@ -7,7 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 use lifeboat_archive::model::{SizeUnits, parse_size};
 
-use super::repair::{RestoreConsumer, RestoreValues, TallyArgs};
+use super::repair::{DrillBackupArgs, RestoreConsumer, RestoreValues, TallyArgs};
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
@@ -277,6 +277,8 @@ pub(crate) struct RestoreArgs {
     pub keep_newer: bool,
     #[command(flatten)]
     pub tally: TallyArgs,
+    #[command(flatten)]
+    pub drill_backup: DrillBackupArgs,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]
     #[arg(long, value_name = "DIR")]
     pub keep_old: Option<PathBuf>,

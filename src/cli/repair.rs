@@ -40,6 +40,8 @@ pub(crate) struct RestoreConsumer {
     #[arg(long)]
     pub reload_stream: bool,
     #[command(flatten)]
+    pub drill_backup: DrillBackupArgs,
+    #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
     pub source: FromRepo,
@@ -68,6 +70,8 @@ pub(crate) struct RestoreValues {
     /// Count without changing anything
     #[arg(long)]
     pub dry_run: bool,
+    #[command(flatten)]
+    pub drill_backup: DrillBackupArgs,
     #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
@@ -101,6 +105,8 @@ pub(crate) struct Republish {
     #[command(flatten)]
     pub tally: TallyArgs,
     #[command(flatten)]
+    pub drill_backup: DrillBackupArgs,
+    #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
     pub selection: MessageSelection,
@@ -117,4 +123,11 @@ pub(crate) struct TallyArgs {
     /// Do not end a repair by counting what is still missing, which takes a snapshot of the stream
     #[arg(long, env = NO_TALLY_VARIABLE, value_parser = clap::builder::FalseyValueParser::new())]
     pub no_tally: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DrillBackupArgs {
+    /// Use the backup of a drill or lab on other servers
+    #[arg(long)]
+    pub allow_drill_backup: bool,
 }

@@ -8,6 +8,7 @@ mod completions;
 mod config;
 mod connect;
 mod drill;
+mod drill_backups;
 mod failure;
 mod file_mode;
 mod files;

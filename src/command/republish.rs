@@ -5,11 +5,12 @@ use std::path::Path;
 use serde_json::json;
 
 use super::beside::Alternative;
+use super::drill_backups::refuse_backup_of_drill;
 use super::output::{print_result, report_missing, report_notes, start_output};
 use super::repo_source::{Source, work_directory};
 use super::tally::{Repairs, exit_of_tally};
 use super::{Outcome, connect, selection, worst_exit};
-use crate::cli::{Connect, FromRepo, Republish};
+use crate::cli::{Connect, DrillBackupArgs, FromRepo, Republish};
 use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{republish_lacks, republish_notes, republish_text};
 use crate::ui::TransferProgress;
@@ -20,6 +21,7 @@ pub(super) struct Repair<'a> {
     pub(super) backup: &'a Path,
     pub(super) from: &'a FromRepo,
     pub(super) connect: &'a Connect,
+    pub(super) drill_backup: &'a DrillBackupArgs,
     pub(super) as_json: bool,
     pub(super) can_draw: bool,
     pub(super) ends_with_tally: bool,
@@ -36,6 +38,7 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
         backup: &arguments.backup,
         from: &arguments.source,
         connect: &arguments.connect,
+        drill_backup: &arguments.drill_backup,
         as_json: arguments.output.json,
         can_draw,
         ends_with_tally: !arguments.tally.no_tally && !arguments.dry_run,
@@ -47,6 +50,7 @@ impl Repair<'_> {
     pub(super) async fn run(self, mut options: RepublishOptions) -> Outcome {
         let connection = connect::open(self.connect).await?;
         let source = Source::of_stream(self.backup, self.from).await?;
+        refuse_backup_of_drill(&source, &connection, self.drill_backup).await?;
         source.announce(false)?;
         options.keep_old = source.keep_old(options.keep_old.as_deref());
 

@@ -376,3 +376,12 @@ fn version_3_of_the_manifest_names_the_account() {
     });
     assert_eq!(account(), "default");
 }
+
+#[test]
+fn version_4_of_the_manifest_marks_the_backup_of_a_drill() {
+    for (sample, is_marked) in [("manifest-3", false), ("manifest-4", true)] {
+        let samples = Samples::of(sample);
+        let notes = samples.call("verify stream --json").expect_code(0).json()["notes"].to_string();
+        assert_eq!(notes.contains("--allow-drill-backup"), is_marked, "{notes}");
+    }
+}

@@ -28,6 +28,7 @@ fn render_writes_all_settings_and_escapes_quotes() {
         accepts_leaf_nodes: true,
         hub: vec![String::from("nats-leaf://a:b@127.0.0.1:6")],
         unique_tag: None,
+        common_tag: None,
         encryption_key: Some(String::from("k")),
         storage_limits: Some((1 << 40, 7)),
         file: FileSettings::default(),

@@ -7,6 +7,7 @@ use futures_util::FutureExt as _;
 use super::permissions::{permissions_to_grant, report_denial, report_permissions};
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
+use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, start_output};
 use crate::command::repo_source::Source;
@@ -40,6 +41,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         source = Source::of_account(options.directory.as_deref(), &options.source, &account.names) => source?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
+    refuse_backup_of_drill(&source, &connection, &options.restore.drill_backup).await?;
     account.stream.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
     let planning = if options.replace_empty {

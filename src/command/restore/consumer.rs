@@ -7,6 +7,7 @@ use lifeboat_repository::Moment;
 
 use super::stream::if_exists_of;
 use crate::cli::{FromRepo, RestoreConsumer};
+use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::Source;
@@ -77,6 +78,7 @@ async fn plan(arguments: &RestoreConsumer) -> Result<Planned, Failure> {
         ..arguments.source.clone()
     };
     let source = Source::of_stream(&arguments.stream, &from).await?;
+    refuse_backup_of_drill(&source, &connection, &arguments.drill_backup).await?;
     source.announce(false)?;
 
     let request = ConsumerRequest {

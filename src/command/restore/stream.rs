@@ -7,6 +7,7 @@ use futures_util::FutureExt as _;
 use super::permissions::{report_denial, report_permissions};
 use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
 use crate::command::beside::Alternative;
+use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, report_missing, start_output};
@@ -36,6 +37,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     restore_options.overrides.rename = options.rename;
     let opening = Source::of_stream(&options.directory, &options.source);
     let source = unless(stop.clone(), opening).await?;
+    refuse_backup_of_drill(&source, &connection, &options.restore.drill_backup).await?;
     restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
     source.announce(options.restore.dry_run && !options.output.json)?;
     let (began, repairs) = (Instant::now(), Repairs::begin(&source));

@@ -10,6 +10,7 @@ use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
 use super::permissions::{permissions_to_grant, report_permissions};
 use super::stream::{newer_messages_of, restore_options};
 use crate::cli::RestoreSystem;
+use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, report_missing, report_notes, start_output};
 use crate::command::repo_source::Source;
@@ -182,6 +183,12 @@ async fn open_source(
         arguments.directory.as_deref(),
         &arguments.source,
         &options.filter,
+    )
+    .await?;
+    refuse_backup_of_drill(
+        &source,
+        system.connection(),
+        &arguments.restore.drill_backup,
     )
     .await?;
     options.stream.keep_old = source.keep_old(arguments.restore.keep_old.as_deref());

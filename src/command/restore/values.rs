@@ -41,6 +41,7 @@ pub(crate) async fn run(arguments: RestoreValues, kind: BucketKind) -> Outcome {
         backup: &arguments.bucket,
         from: &from,
         connect: &arguments.connect,
+        drill_backup: &arguments.drill_backup,
         as_json: arguments.output.json,
         can_draw,
         ends_with_tally: false,

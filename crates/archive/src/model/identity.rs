@@ -32,6 +32,9 @@ pub struct Origin {
     pub domain: Option<String>,
     /// The clusters in which the account was seen. The name of a server without a cluster is empty.
     pub clusters: BTreeSet<String>,
+    /// Whether the servers are known to be those of a drill or lab. Only a manifest stores that.
+    #[serde(skip)]
+    pub is_drill: bool,
 }
 
 impl Origin {
@@ -170,6 +173,7 @@ mod tests {
             account: Some(account.to_owned()).filter(|name| name != "?"),
             domain: Some(domain.to_owned()),
             clusters: clusters.iter().map(|name| (*name).to_owned()).collect(),
+            is_drill: false,
         };
         let own = origin("A", "", &["east", "west"]);
         for (other, expected) in [

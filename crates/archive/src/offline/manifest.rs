@@ -15,6 +15,8 @@ use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, 
 
 /// The manifest version that we write. Version 2 added the notes, and version 3 the account.
 const VERSION: u32 = 3;
+/// Version 4 added `drill`. Only the backups of drills get it, so that earlier releases refuse those, and read all others.
+const DRILL_VERSION: u32 = 4;
 
 /// The content of the file. The notes are not a field of [`Manifest`], which other programs construct.
 #[derive(Serialize, Deserialize)]
@@ -33,6 +35,8 @@ pub(super) struct ManifestFile {
     /// A damaged name must not pass for that of another account.
     #[serde(default)]
     origin_sha256: String,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    drill: bool,
 }
 
 /// What else a manifest says of its archive, for commands that have no time to read that.
@@ -68,14 +72,18 @@ pub(super) struct SalvageRecord {
 
 impl ManifestFile {
     pub(super) fn origin(&self) -> Origin {
-        match self.origin_sha256 == digest_of(&self.origin) {
-            true => self.origin.clone(),
-            false => Origin::default(),
-        }
+        let is_intact = self.origin_sha256 == digest_of(&self.origin);
+        let mut origin = if is_intact {
+            self.origin.clone()
+        } else {
+            Origin::default()
+        };
+        origin.is_drill = self.drill;
+        origin
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
-        read_document(path, VERSION, compat::upgrade_manifest).map(|(file, _)| file)
+        read_document(path, DRILL_VERSION, compat::upgrade_manifest).map(|(file, _)| file)
     }
 }
 
@@ -212,8 +220,13 @@ impl Manifest {
     }
 
     fn to_file(&self, origin: &Origin, notes: Vec<String>) -> ManifestFile {
+        let mut manifest = self.clone();
+        if origin.is_drill {
+            manifest.version = DRILL_VERSION;
+        }
         ManifestFile {
-            manifest: self.clone(),
+            manifest,
+            drill: origin.is_drill,
             notes: Some(notes),
             salvage: None,
             facts: ArchiveFacts::default(),

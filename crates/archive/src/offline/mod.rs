@@ -21,6 +21,7 @@ mod info;
 mod manifest;
 mod messages;
 mod notes;
+mod of_drill;
 mod ownership;
 mod packed;
 mod replace_messages;
@@ -61,6 +62,7 @@ pub use manifest::{
 };
 pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
+pub use of_drill::find_backup_of_drill;
 pub use replace_messages::replace_messages;
 pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};

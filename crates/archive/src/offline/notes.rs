@@ -9,6 +9,7 @@ use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
 use super::edit::Edit;
 use super::manifest::{ArchiveFacts, BackupMethod, Manifest, ManifestFile};
+use super::of_drill::find_backup_of_drill;
 use super::system_files::SystemFiles;
 use crate::BackupLayout;
 use crate::model::{Origin, Retention, count};
@@ -112,6 +113,14 @@ impl Manifest {
 /// Returns the notes of the backup of a stream, or those of all streams of an account or a system, each after the name of its
 /// stream. What can't be opened has no notes: [`verify`](super::verify()) reports why.
 pub fn read_notes(path: &Path) -> Vec<String> {
+    let mut notes = read_stored_notes(path);
+    notes.extend(find_backup_of_drill(path).map(|_| {
+        String::from("this is a backup of a drill's cluster; other servers get it only with --allow-drill-backup")
+    }));
+    notes
+}
+
+fn read_stored_notes(path: &Path) -> Vec<String> {
     if let Ok(SystemFiles { mut record, .. }) = SystemFiles::open(path) {
         for entry in record.accounts.values() {
             let notes = entry

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use lifeboat_archive::StoreKeys;
+use lifeboat_engine::jetstream::DRILL_TAG;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use super::access_files::read_access;
@@ -38,7 +39,9 @@ pub(crate) fn store_keys(spec: &ClusterSpec, account_id: &str) -> StoreKeys {
 
 /// Returns a builder with the accounts, and with the imports that their mirrors and sources need.
 fn with_accounts(setup: &Setup, spec: &ClusterSpec) -> ClusterBuilder {
-    let mut builder = Cluster::builder().accounts(spec.accounts());
+    let mut builder = Cluster::builder()
+        .accounts(spec.accounts())
+        .common_tag(DRILL_TAG);
     for stream in &setup.streams {
         let account = spec.account_of(stream.details.account);
         builder = builder.stream_account(&stream.name, account);

@@ -29,10 +29,17 @@ pub(super) struct Cache {
     pub(super) raw_client: Mutex<Option<Result<RawClient, (Instant, RequestError)>>>,
 }
 
-/// The name of the user's account.
+/// What a server says about a connection.
+#[derive(Debug, Clone)]
+pub(super) struct UserInfo {
+    pub(super) account: String,
+    pub(super) server_tags: Vec<String>,
+}
+
+/// The user's account.
 #[derive(Debug)]
 pub(super) struct KnownAccount {
-    pub(super) name: Option<String>,
+    pub(super) user: Option<UserInfo>,
     /// The next server can belong to another system.
     pub(super) connect_count: u64,
     /// Set if the request has to be repeated.

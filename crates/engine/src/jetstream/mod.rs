@@ -82,6 +82,7 @@ pub(crate) use messages::ReadAhead;
 pub use messages::read_messages;
 pub(crate) use meta_group::MetaGroup;
 pub use name_lock::NameLock;
+pub use origin::{DRILL_SERVERS_VARIABLE, DRILL_TAG};
 pub(crate) use permissions::{chunk_subjects, draw_subject};
 pub use publish::{Acknowledgement, OutgoingMessage};
 pub(crate) use pull_consumer::RESETS_CONSUMERS_SINCE;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 
-use super::cache::KnownAccount;
+use super::cache::{KnownAccount, UserInfo};
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
@@ -12,6 +12,12 @@ use lifeboat_archive::model::Origin;
 
 /// How long a request for the account that got no response is not repeated.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
+/// The servers of drills and labs have this tag.
+#[doc(hidden)]
+pub const DRILL_TAG: &str = "lifeboat-drill";
+/// A drill lists its addresses in this variable of its scripts.
+#[doc(hidden)]
+pub const DRILL_SERVERS_VARIABLE: &str = "LIFEBOAT_DRILL_SERVERS";
 
 impl Connection {
     /// Describes the account of some of its streams. What the user may not ask for stays unknown.
@@ -32,9 +38,21 @@ impl Connection {
         // Behind a leaf node or an import, the streams belong to an account with another name.
         if own.is_some() && origin.domain == own {
             origin.clusters.insert(server.cluster.unwrap_or_default());
-            origin.account = self.cached_account().await;
+            origin.account = self.cached_user().await.map(|user| user.account);
         }
+        origin.is_drill = self.is_to_drill().await;
         origin
+    }
+
+    /// Whether the servers are known to be those of a drill or lab. Servers on Kubernetes lack the tag, and a user can lack the
+    /// permission to read it. The script of a drill knows without the tag.
+    #[doc(hidden)]
+    pub async fn is_to_drill(&self) -> bool {
+        if std::env::var_os(DRILL_SERVERS_VARIABLE).is_some() {
+            return true;
+        }
+        let user = self.cached_user().await;
+        user.is_some_and(|user| user.server_tags.iter().any(|tag| tag == DRILL_TAG))
     }
 
     /// Like [`Connection::origin`], with all streams of the account.
@@ -59,20 +77,20 @@ impl Connection {
     }
 
     /// Asks once for each connection to a server, because servers log each denied request.
-    async fn cached_account(&self) -> Option<String> {
+    async fn cached_user(&self) -> Option<UserInfo> {
         let (mut known, connect_count) = (self.cache().account.lock().await, self.connect_count());
         known.take_if(|one| {
             one.connect_count != connect_count || one.until.is_some_and(|end| end < Instant::now())
         });
         if known.is_none() {
-            let name = self.account_name().await;
-            let is_final = matches!(name, Ok(_) | Err(RequestError::PublishDenied(_)));
+            let user = self.user_info().await;
+            let is_final = matches!(user, Ok(_) | Err(RequestError::PublishDenied(_)));
             *known = Some(KnownAccount {
-                name: name.ok(),
+                user: user.ok(),
                 connect_count,
                 until: (!is_final).then(|| Instant::now() + REPEAT_AFTER),
             });
         }
-        known.as_ref()?.name.clone()
+        known.as_ref()?.user.clone()
     }
 }

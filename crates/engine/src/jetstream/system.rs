@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::cache::UserInfo;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::gather::Broadcast;
@@ -70,11 +71,21 @@ impl Connection {
     /// # Errors
     /// [`RequestError`] when the server does not respond.
     pub async fn account_name(&self) -> Result<String> {
+        Ok(self.user_info().await?.account)
+    }
+
+    pub(super) async fn user_info(&self) -> Result<UserInfo> {
         let within = self.request_timeout();
         let response = self.request(USER_INFO, None, Bytes::new(), within).await?;
         let response: Value = decode(USER_INFO, &response)?;
         let account = response["data"]["account"].as_str().map(str::to_owned);
-        account.ok_or_else(|| RequestError::unreadable(USER_INFO)("it contains no account"))
+        let account =
+            account.ok_or_else(|| RequestError::unreadable(USER_INFO)("it contains no account"))?;
+        let server_tags = Vec::deserialize(&response["server"]["tags"]).unwrap_or_default();
+        Ok(UserInfo {
+            account,
+            server_tags,
+        })
     }
 
     /// Asks every server for its replicas of an account's streams. Stops when all servers in `expected` have
