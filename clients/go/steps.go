@@ -438,7 +438,9 @@ type CorruptOptions struct {
 // node: Node with the disk.
 //
 // what: Part of the store. One of "first block", "last block", "next block", "header
-// length", "index", "messages", "consumers", "configuration", "meta group".
+// length", "index", "messages", "consumers", "configuration", "meta group", "meta log",
+// "meta snapshot", "raft log", "raft snapshot", "consumer raft logs", "consumer raft
+// snapshots".
 //
 // how: Kind of corruption. One of "flip", "truncate", "tear", "empty", "overflow",
 // "remove", "create".

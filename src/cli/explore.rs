@@ -62,8 +62,9 @@ pub(crate) struct DrillExplore {
     ///
     /// With `strict`, a majority of the replicas keeps its disks, so that every lost message is a defect. With
     /// `beyond-quorum`, any disk can be lost: the remaining replicas still have to agree at the end. With `no-faults`,
-    /// the drills only publish, filter, delete, scale, restore and upgrade.
-    #[arg(long, default_value = "strict", value_parser = ["strict", "beyond-quorum", "no-faults"])]
+    /// the drills only publish, filter, delete, scale, restore and upgrade. `raft-files` is like `strict`, and each drill
+    /// damages a Raft log or snapshot of the stream or its consumers.
+    #[arg(long, default_value = "strict", value_parser = ["strict", "beyond-quorum", "no-faults", "raft-files"])]
     pub mode: String,
     /// Seed of all random drills [default: random]
     #[arg(long)]

@@ -41,10 +41,21 @@ impl Schedule {
             Mode::NoFaults => 95,
             Mode::Strict => 75,
             Mode::BeyondQuorum => 0,
+            Mode::RaftFiles => return Self::draw_raft_damage(random, next_server.as_ref()),
         };
         match random.u8(..100) < percent_of_subjects {
             true => Self::draw_subjects(random, mode),
             false => Self::draw_cluster(random, mode, next_server),
+        }
+    }
+
+    /// Draws strict drills until one damages a file of a Raft group. About one in twenty does.
+    fn draw_raft_damage(mut random: Rng, next_server: Option<&Version>) -> Self {
+        loop {
+            let schedule = Self::draw_cluster(random.fork(), Mode::Strict, next_server.cloned());
+            if schedule.damages_raft_files() {
+                return schedule;
+            }
         }
     }
 
@@ -78,8 +89,8 @@ impl Schedule {
         let has_r1_consumer = nodes > 1 && random.u8(..8) == 0;
         let max_damaged = match mode {
             Mode::NoFaults => 0,
-            Mode::Strict | Mode::BeyondQuorum if nodes == 1 => 0,
-            Mode::Strict => usize::from(!has_r1_consumer),
+            Mode::Strict | Mode::RaftFiles | Mode::BeyondQuorum if nodes == 1 => 0,
+            Mode::Strict | Mode::RaftFiles => usize::from(!has_r1_consumer),
             Mode::BeyondQuorum => ClusterPlan::MAX_NODES,
         };
         let mut plan = ClusterPlan::new(random.fork(), nodes, max_damaged, next_server);

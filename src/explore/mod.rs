@@ -44,13 +44,20 @@ pub(crate) enum Mode {
     BeyondQuorum,
     /// Only normal operation: publishing, filters, deleting, scaling, upgrades
     NoFaults,
+    /// Like `Strict`, and each drill damages a Raft log or snapshot
+    RaftFiles,
 }
 
 impl FromStr for Mode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let modes = [Self::Strict, Self::BeyondQuorum, Self::NoFaults];
+        let modes = [
+            Self::Strict,
+            Self::BeyondQuorum,
+            Self::NoFaults,
+            Self::RaftFiles,
+        ];
         let mode = modes.into_iter().find(|mode| mode.name() == text);
         mode.ok_or_else(|| format!("unknown mode `{text}`"))
     }
@@ -63,6 +70,7 @@ impl Mode {
             Self::Strict => "strict",
             Self::BeyondQuorum => "beyond-quorum",
             Self::NoFaults => "no-faults",
+            Self::RaftFiles => "raft-files",
         }
     }
 }

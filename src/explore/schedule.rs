@@ -90,6 +90,12 @@ impl Schedule {
             && self.source("simpler", "x").is_ok()
     }
 
+    /// Whether it corrupts the Raft files of the stream or of its consumers.
+    pub(super) fn damages_raft_files(&self) -> bool {
+        let mut corruptions = self.steps.iter().filter(|step| step.name == "corrupt");
+        corruptions.any(|step| step.value.contains("raft "))
+    }
+
     /// The names of the steps, in order.
     #[cfg(test)]
     pub(crate) fn step_names(&self) -> Vec<&str> {
@@ -393,7 +399,12 @@ mod tests {
 
     #[test]
     fn random_schedules_and_their_simplifications_are_valid() {
-        let modes = [Mode::Strict, Mode::BeyondQuorum, Mode::NoFaults];
+        let modes = [
+            Mode::Strict,
+            Mode::BeyondQuorum,
+            Mode::NoFaults,
+            Mode::RaftFiles,
+        ];
         for schedule in modes.into_iter().flat_map(schedules) {
             if let Err(error) = schedule.source("drawn", "x") {
                 panic!("{error}\n{}", schedule.text("drawn", "x"));

@@ -601,6 +601,12 @@ class Steps(ABC):
             "consumers",
             "configuration",
             "meta group",
+            "meta log",
+            "meta snapshot",
+            "raft log",
+            "raft snapshot",
+            "consumer raft logs",
+            "consumer raft snapshots",
         ],
         how: Literal[
             "flip",

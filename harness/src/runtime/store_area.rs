@@ -26,6 +26,9 @@ pub enum StoreArea {
     /// The meta group below the system account with this id.
     #[doc(hidden)]
     MetaGroupOf(String),
+    /// The directories of all Raft groups, below the system account with this id.
+    #[doc(hidden)]
+    RaftGroupsOf(String),
 }
 
 impl StoreArea {
@@ -40,7 +43,9 @@ impl StoreArea {
                 }
             }
             Self::MetaGroup => Self::MetaGroupOf(cluster.system.account_id.clone()),
-            Self::All | Self::Resolver | Self::MetaGroupOf(_) => self.clone(),
+            Self::All | Self::Resolver | Self::MetaGroupOf(_) | Self::RaftGroupsOf(_) => {
+                self.clone()
+            }
         }
     }
 
@@ -51,7 +56,8 @@ impl StoreArea {
             Self::All => PathBuf::new(),
             Self::Stream { account, stream } => accounts.join(account).join("streams").join(stream),
             Self::MetaGroup => Self::MetaGroupOf(SYSTEM_ACCOUNT.to_owned()).path(),
-            Self::MetaGroupOf(system) => accounts.join(system).join("_js_").join("_meta_"),
+            Self::MetaGroupOf(system) => Self::RaftGroupsOf(system.clone()).path().join("_meta_"),
+            Self::RaftGroupsOf(system) => accounts.join(system).join("_js_"),
             Self::Resolver => PathBuf::from(RESOLVER_DIRECTORY),
         }
     }
@@ -64,6 +70,7 @@ impl fmt::Display for StoreArea {
             Self::Stream { account, stream } => write!(f, "stream {stream} of account {account}"),
             Self::Resolver => f.write_str("the resolver"),
             Self::MetaGroup | Self::MetaGroupOf(_) => f.write_str("the meta group"),
+            Self::RaftGroupsOf(_) => f.write_str("the Raft groups"),
         }
     }
 }

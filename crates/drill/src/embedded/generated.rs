@@ -368,7 +368,8 @@ impl RunningDrill {
     ///
     /// `what`: Part of the store. One of "first block", "last block", "next block",
     /// "header length", "index", "messages", "consumers", "configuration", "meta
-    /// group".
+    /// group", "meta log", "meta snapshot", "raft log", "raft snapshot", "consumer raft
+    /// logs", "consumer raft snapshots".
     ///
     /// `how`: Kind of corruption. One of "flip", "truncate", "tear", "empty",
     /// "overflow", "remove", "create".
@@ -384,7 +385,8 @@ impl RunningDrill {
     ///
     /// `what`: Part of the store. One of "first block", "last block", "next block",
     /// "header length", "index", "messages", "consumers", "configuration", "meta
-    /// group".
+    /// group", "meta log", "meta snapshot", "raft log", "raft snapshot", "consumer raft
+    /// logs", "consumer raft snapshots".
     ///
     /// `how`: Kind of corruption. One of "flip", "truncate", "tear", "empty",
     /// "overflow", "remove", "create".

@@ -197,6 +197,7 @@ impl NodeContainer {
             StoreArea::Stream { .. }
             | StoreArea::MetaGroup
             | StoreArea::MetaGroupOf(_)
+            | StoreArea::RaftGroupsOf(_)
             | StoreArea::Resolver => self.download(&state, STORE).await?,
         };
         let volume = self.create_volume(&mut state).await?;
@@ -280,6 +281,7 @@ impl NodeContainer {
             StoreArea::Stream { .. }
             | StoreArea::MetaGroup
             | StoreArea::MetaGroupOf(_)
+            | StoreArea::RaftGroupsOf(_)
             | StoreArea::Resolver => {
                 format!("{STORE}/{}", area.path().display())
             }

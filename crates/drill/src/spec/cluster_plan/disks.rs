@@ -34,6 +34,33 @@ impl ClusterPlan {
     /// In strict mode, only one disk can be damaged until the stream is complete again, and only after the other nodes
     /// have acknowledged more messages: before, the disk may hold the second copy of an acknowledged message.
     pub(crate) fn damage(&mut self, name: &str) -> Option<()> {
+        self.damage_after("kill", name)
+    }
+
+    /// Like [`Self::damage`], for a running node that stops cleanly, and so writes its Raft snapshots.
+    pub(crate) fn damage_after_stop(&mut self, name: &str) -> Option<()> {
+        if self.node(name)?.state != PlannedState::Running {
+            return None;
+        }
+        self.damage_after("stop", name)
+    }
+
+    /// Adds enough deliveries for the consumers to write Raft snapshots. A clean stop writes none for them.
+    pub(crate) fn fill_raft_logs(&mut self) -> Option<()> {
+        self.require_quorum()?;
+        self.acknowledge();
+        let messages = format!(r#"{{ stream = "{}", messages = 2500 }}"#, Self::STREAM);
+        let filled = self.add("publish", messages);
+        self.need(filled);
+        Some(())
+    }
+
+    /// Whether the stream and its consumers are replicated.
+    pub(crate) fn has_raft_groups(&self) -> bool {
+        self.replicas > 1
+    }
+
+    fn damage_after(&mut self, step: &'static str, name: &str) -> Option<()> {
         let is_strict = self.is_strict();
         if !self.can_damage(name) {
             return None;
@@ -45,7 +72,7 @@ impl ClusterPlan {
             self.node(name)?.is_damaged |= is_in_memory;
             // The kill already destroys a replica in memory.
             self.needs.extend(self.settled.filter(|_| is_in_memory));
-            self.add("kill", format!(r#"{{ node = "{name}" }}"#));
+            self.add(step, format!(r#"{{ node = "{name}" }}"#));
         }
         if is_strict && self.node(name)?.behind_since.is_none() {
             self.require_quorum()?;

@@ -6,16 +6,27 @@ use std::path::{Path, PathBuf};
 
 use super::Part;
 
-/// The files of a part, relative to the copied store.
+/// The files of a part, relative to the directory of its stream or Raft group.
 pub(super) fn files_of(root: &Path, part: Part) -> io::Result<Vec<PathBuf>> {
     let blocks = || blocks_of(&root.join("msgs"));
     let in_messages = |name: PathBuf| Path::new("msgs").join(name);
     let files = match part {
-        Part::MetaGroup => {
-            let snapshots = names_in(&root.join("snapshots"))?.into_iter();
-            let snapshots = snapshots.map(|name| Path::new("snapshots").join(name));
+        Part::MetaGroup => [
+            files_of(root, Part::MetaLog)?,
+            files_of(root, Part::MetaSnapshot)?,
+        ]
+        .concat(),
+        Part::MetaLog | Part::RaftLog | Part::ConsumerRaftLogs => {
             let blocks = blocks()?.into_iter().map(in_messages);
-            blocks.chain(snapshots).collect()
+            blocks
+                .filter(|block| has_content(&root.join(block)))
+                .collect()
+        }
+        Part::MetaSnapshot | Part::RaftSnapshot | Part::ConsumerRaftSnapshots => {
+            let names = names_in(&root.join("snapshots"))?.into_iter();
+            names
+                .map(|name| Path::new("snapshots").join(name))
+                .collect()
         }
         Part::FirstBlock | Part::HeaderLength => {
             blocks()?.into_iter().take(1).map(in_messages).collect()
@@ -43,6 +54,11 @@ pub(super) fn files_of(root: &Path, part: Part) -> io::Result<Vec<PathBuf>> {
     };
     let exists = |file: &PathBuf| root.join(file).is_file();
     Ok(files.into_iter().filter(exists).collect())
+}
+
+/// A server leaves an empty block when it has compacted a Raft log.
+fn has_content(file: &Path) -> bool {
+    file.metadata().is_ok_and(|metadata| metadata.len() > 0)
 }
 
 /// The blocks in a directory, oldest first.
