@@ -305,7 +305,10 @@ impl<'a> Stream<'a> {
         let upstream = findings
             .get(key)
             .filter(|finding| finding.case == Healthy)?;
-        if own.need != Need::Attention || self.parted_upstream().is_none() {
+        // A restore first saves the mirror, which fails once its server has set it back.
+        let may_be_damaged =
+            is_set_back_by_server(&situation.observed.last, situation.seen(self.key)?);
+        if own.need != Need::Attention || may_be_damaged || self.parted_upstream().is_none() {
             return None;
         }
         let mut end = upstream.end(situation, key)?;

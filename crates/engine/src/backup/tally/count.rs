@@ -93,7 +93,6 @@ impl Census<'_> {
         let (republished, mut restored) = (Mutex::new(Sequences::new()), Sequences::new());
         let mut absent = vec![Sequences::new(); self.sources.len()];
         let mut places = vec![Places::default(); self.sources.len()];
-        let is_mirror: Vec<_> = self.sources.iter().map(Source::is_mirror).collect();
         let key_of = |side, message: &Message<'_>| {
             let id = MessageId::of(message);
             if side == SNAPSHOT && id.time_ns < message.time_ns && message.time_ns >= self.began_ns
@@ -103,15 +102,14 @@ impl Census<'_> {
             Some([id.time_ns.cast_unsigned(), id.content])
         };
         let mut mirrored_before = Sequences::new();
-        let was_mirror = self.before().is_some() && is_mirror[0];
         join(&sides, self.scratch, key_of, |records| {
-            add_absent(records, &is_mirror, &mut absent);
+            add_absent(records, self.sources, &mut absent);
             add_places(records, &mut places);
             let present = records.iter().filter(|record| record.side == SNAPSHOT);
             let present = present.map(|record| record.sequence);
             if self.is_restored(records) {
                 restored.extend(present);
-            } else if was_mirror && records.iter().any(|record| record.side == SNAPSHOT + 1) {
+            } else if records.iter().any(|record| self.was_mirrored(record)) {
                 // What was published again from a mirror has never left it.
                 mirrored_before.extend(present);
             }
@@ -135,6 +133,18 @@ impl Census<'_> {
             None => self.beginning == Beginning::Absent,
         };
         was_lacking && sources.any(|source| self.sources[source].kind != SourceKind::Replaced)
+    }
+
+    /// Whether a record shows that the stream is a mirror, and had this message before the recovery.
+    fn was_mirrored(&self, record: &Record) -> bool {
+        self.source_at(record.side).is_some_and(|source| {
+            let is_earlier_state = match self.beginning {
+                Beginning::Replaced => source.kind == SourceKind::Replaced,
+                Beginning::Kept => source.kind == SourceKind::Salvage,
+                Beginning::Absent => false,
+            };
+            is_earlier_state && source.is_mirror
+        })
     }
 
     /// Finds the absent messages that the stream has with another time.
@@ -230,11 +240,11 @@ impl Census<'_> {
 
 /// A coarse clock can give equal messages the same time. If a source has three of them and the snapshot two, the third is absent.
 /// But a mirror has copied the same message twice if a restore of its upstream has given that another sequence.
-fn add_absent(records: &[Record], is_mirror: &[bool], absent: &mut [Sequences]) {
+fn add_absent(records: &[Record], sources: &[Source], absent: &mut [Sequences]) {
     let mut covered = 0;
     for side in records.chunk_by(|record, next| record.side == next.side) {
         if let Some(source) = side[0].side.checked_sub(1)
-            && !(is_mirror[source] && covered > 0)
+            && !(sources[source].is_mirror && covered > 0)
         {
             absent[source].extend(side.iter().skip(covered).map(|record| record.sequence));
         }

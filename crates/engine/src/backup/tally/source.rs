@@ -11,6 +11,8 @@ use lifeboat_archive::offline::{MessageFilter, is_mirror};
 pub(super) struct Source {
     pub(super) kind: SourceKind,
     pub(super) backup: StreamBackup,
+    /// Whether the saved stream is a mirror.
+    pub(super) is_mirror: bool,
     /// Those of its messages that the stream should have.
     pub(super) messages: Sequences,
 }
@@ -19,6 +21,7 @@ impl Source {
     pub(super) fn whole(kind: SourceKind, backup: StreamBackup) -> Self {
         Self {
             kind,
+            is_mirror: backup.config().is_ok_and(is_mirror),
             messages: backup.scan.live.clone(),
             backup,
         }
@@ -36,10 +39,6 @@ impl Source {
             Ok(Self { messages, ..self })
         })
         .await?
-    }
-
-    pub(super) fn is_mirror(&self) -> bool {
-        self.backup.config().is_ok_and(is_mirror)
     }
 
     pub(super) fn content(&self) -> Content<'_> {
