@@ -117,7 +117,7 @@ pub fn credentials(account: &str, user: &str, password: &str) -> Credentials {
     }
 }
 
-/// Returns 128 random bits in hexadecimal.
+/// Returns a letter, and 128 random bits in hexadecimal.
 pub fn new_password() -> String {
     crate::credentials::new_password()
 }

@@ -93,11 +93,20 @@ struct Drills<'a> {
 
 impl Drills<'_> {
     fn lost_pod(&self) -> StarterFile {
+        let single = self.streams.iter().find(|stream| stream.replicas <= 1);
+        // The servers choose the pod of a stream with one replica.
+        let node = single.map_or_else(
+            || String::from("n1"),
+            |stream| format!("leader of {}", stream.name),
+        );
         let delete = step(
             "Scripts find its name in $LIFEBOAT_POD_VICTIM.",
-            "delete_pod = { node = \"n1\", volume = true, as = \"victim\" }",
+            &format!(
+                "delete_pod = {{ node = {}, volume = true, as = \"victim\" }}",
+                Value::from(node)
+            ),
         );
-        if self.streams.iter().all(|stream| stream.replicas > 1) {
+        if single.is_none() {
             let steps = [run(), delete, wait_ready()]
                 .into_iter()
                 .chain(wait_for_replicated(self.streams))

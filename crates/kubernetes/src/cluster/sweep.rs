@@ -30,9 +30,9 @@ pub struct Sweep {
 /// A copy of such a namespace has another name than its label.
 fn is_of_drill(namespace: &Value) -> bool {
     let (name, metadata) = (name_of(namespace), &namespace["metadata"]);
-    let digits = name.strip_prefix(PREFIX).unwrap_or_default();
-    digits.len() == 12
-        && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+    let suffix = name.strip_prefix(PREFIX).unwrap_or_default();
+    suffix.len() == 12
+        && suffix.bytes().all(|byte| byte.is_ascii_alphanumeric())
         && metadata["labels"][LABEL] == name
         && metadata["annotations"][HEARTBEAT].is_string()
 }
@@ -103,5 +103,22 @@ impl Context {
         (deleted.await).map_err(|late| {
             Error::Release(format!("Kubernetes has not finished the deletion: {late}"))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::context::new_name;
+
+    #[test]
+    fn new_namespace_is_recognized_and_its_copy_is_not() {
+        let label = new_name();
+        let namespace = |name: &str| {
+            let (labels, annotations) = (json!({ LABEL: label }), json!({ HEARTBEAT: "1" }));
+            json!({ "metadata": { "name": name, "labels": labels, "annotations": annotations } })
+        };
+        assert!(is_of_drill(&namespace(&label)));
+        assert!(!is_of_drill(&namespace(&new_name())));
     }
 }

@@ -85,7 +85,7 @@ def start_waiting(case: Case, name: str) -> str:
     case.output(f"set -m; {RUN} drill.toml >{name}.log 2>&1 & echo $! >{name}.pid")
     log = case.directory / f"{name}.log"
     until(lambda: "wait here" in log.read_text())
-    return str(re.findall(r"lifeboat-[0-9a-f]{12}", log.read_text())[0])
+    return str(re.findall(r"lifeboat-[0-9a-z]{12}", log.read_text())[0])
 
 
 def has_namespace(case: Case, name: str) -> bool:
