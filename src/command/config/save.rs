@@ -8,6 +8,7 @@ use crate::command::{Outcome, connect};
 use crate::compat::backup_output::CONFIG_SAVE;
 use crate::report::saved_configs_text;
 use crate::ui::TransferProgress;
+use lifeboat_archive::offline::mark_directory_of_drill;
 use lifeboat_engine::config_files::{SaveOptions, save};
 
 pub(crate) async fn run(options: ConfigSave) -> Outcome {
@@ -23,6 +24,9 @@ pub(crate) async fn run(options: ConfigSave) -> Outcome {
     let summary = save(&connection, directory, &save_options, progress.clone()).await;
     progress.clear();
     let summary = summary?;
+    if options.data && connection.is_to_drill().await {
+        mark_directory_of_drill(directory)?;
+    }
     let json = options.output.json.then(|| serde_json::to_value(&summary));
     let json = json.transpose()?.unwrap_or_default();
     print_result(

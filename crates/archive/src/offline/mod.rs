@@ -62,7 +62,7 @@ pub use manifest::{
 };
 pub use messages::{MessageFilter, ReadSummary, read_messages};
 pub use notes::read_notes;
-pub use of_drill::find_backup_of_drill;
+pub use of_drill::{find_backup_of_drill, mark_directory_of_drill};
 pub use replace_messages::replace_messages;
 pub use resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};

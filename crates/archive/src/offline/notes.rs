@@ -115,7 +115,7 @@ impl Manifest {
 pub fn read_notes(path: &Path) -> Vec<String> {
     let mut notes = read_stored_notes(path);
     notes.extend(find_backup_of_drill(path).map(|_| {
-        String::from("this is a backup of a drill's cluster; other servers get it only with --allow-drill-backup")
+        String::from("this is a backup of a drill's cluster; a restore on other servers needs --allow-drill-backup")
     }));
     notes
 }

@@ -1,6 +1,7 @@
 //! Finds the streams of a backup that come from the cluster of a drill.
 
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::BackupFiles;
@@ -9,11 +10,21 @@ use crate::MANIFEST_FILE;
 /// The backup of a system has the directories of accounts, which have those of streams.
 const MAX_DEPTH: u32 = 2;
 
+/// Marks a directory whose archives have no manifests.
+const MARK_FILE: &str = ".lifeboat-drill";
+
+/// Records that the archives in a directory come from a drill.
+#[doc(hidden)]
+pub fn mark_directory_of_drill(directory: &Path) -> io::Result<()> {
+    fs::write(directory.join(MARK_FILE), "")
+}
+
 /// Returns the first such stream in the backup of a stream, an account or a system. It skips what it can't read.
 #[doc(hidden)]
 pub fn find_backup_of_drill(path: &Path) -> Option<PathBuf> {
     if path.is_file() {
-        return is_of_drill(path).then(|| path.to_owned());
+        let is_marked = path.with_file_name(MARK_FILE).is_file();
+        return (is_marked || is_of_drill(path)).then(|| path.to_owned());
     }
     search(path, MAX_DEPTH)
 }

@@ -122,10 +122,10 @@ impl Clue {
 
 impl Barrier {
     pub fn describe(&self, setting: Option<&str>) -> String {
-        let setting = setting.unwrap_or_default();
+        let setting = setting.unwrap_or("confine = { write = [\"DIRECTORY\"] }");
         match self {
             Self::Path(path) => format!(
-                "the drill kept it from writing to {path}; let it write below $LIFEBOAT_WORK, or if a drill may change that place, set `{setting}`"
+                "the drill kept it from writing to {path}; let it write below $LIFEBOAT_WORK, or only if a drill may overwrite and delete all that is there, set `{setting}`"
             ),
             Self::Address(address) => format!(
                 "the drill kept it from connecting to {address}; let it use $NATS_URL, or if a drill may reach that port on any host, set `{setting}`"

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
+use crate::spec::Confinement;
 use crate::environment::{Launch, RunningCommand};
 use crate::history::{AccountFact, Clue, CommandRecord};
 use crate::spec::{CommandSpec, HostTools};
@@ -178,15 +179,18 @@ impl Exec {
             log: format!("commands/{label}.log"),
             clues,
         };
-        let outcome = self.outcome(&record);
+        let outcome = self.outcome(&record, &context.setup.confinement);
         context.record(Event::Account {
             fact: AccountFact::Command(Box::new(record)),
         });
         outcome
     }
 
-    fn outcome(&self, record: &CommandRecord) -> Outcome {
+    fn outcome(&self, record: &CommandRecord, confinement: &Confinement) -> Outcome {
         let output = match last_of(&record.last_lines, SHOWN_LINES) {
+            [] if confinement.exceptions().is_some() => String::from(
+                ", without output; `confine` can have denied an access, so let the script print its errors",
+            ),
             [] => String::from(", without output"),
             lines => format!(": {} (see {})", lines.join(" ⏎ "), record.log),
         };

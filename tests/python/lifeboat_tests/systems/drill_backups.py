@@ -28,6 +28,7 @@ expect = { lost = "after-backup" }
 BACKUP = """
 lifeboat backup account account
 lifeboat backup account --repo repository
+lifeboat config save configs --data
 lifeboat backup system system --sys-context lifeboat-system --context lifeboat
 env -i {lifeboat} backup stream ORDERS stream --server "$NATS_URL"
 """
@@ -50,6 +51,7 @@ async def backups_of_a_drill_need_an_option_elsewhere(path: Path) -> None:
         for command in (
             f"restore stream stream {SHOP}",
             f"restore stream converted {SHOP} --dry-run",
+            f"restore stream configs/stream_ORDERS.tgz {SHOP}",
             f"restore account account {SHOP}",
             f"restore account --repo repository {SHOP}",
             f"restore system system {production.logins()}",

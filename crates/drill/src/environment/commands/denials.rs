@@ -53,13 +53,17 @@ impl Enclosure {
         } else if !mentions(line, &DENIED) || line.contains("(publickey") {
             return None;
         } else if let paths @ [_, ..] = &find_paths(line)[..] {
-            let mut paths = paths
-                .iter()
-                .map(|path| normalize(&self.directory.join(path)));
-            let path = paths.rfind(|path| self.is_barred(path))?;
-            let grant = grant_for(&path, mentions(line, &REMOVALS));
-            exceptions.write.push(grant.display().to_string());
-            Barrier::Path(path.display().to_string())
+            let resolve = |printed: &str| normalize(&self.directory.join(printed));
+            let printed = *paths.iter().rfind(|path| self.is_barred(&resolve(path)))?;
+            let path = resolve(printed);
+            // The script can have changed its directory.
+            if Path::new(printed).is_relative() && path.symlink_metadata().is_err() {
+                Barrier::Path(printed.to_owned())
+            } else {
+                let grant = grant_for(&path, mentions(line, &REMOVALS));
+                exceptions.write.push(grant.display().to_string());
+                Barrier::Path(path.display().to_string())
+            }
         } else {
             Barrier::Unknown
         };
@@ -166,7 +170,11 @@ fn is_denied_anyway(path: &Path) -> bool {
         return true;
     };
     let mut start = [0; 2];
-    let is_script = file.read_exact(&mut start).is_ok() && start == *b"#!";
+    let has_interpreter = file.read_exact(&mut start).is_ok() && start == *b"#!";
+    let is_script = has_interpreter
+        || path
+            .extension()
+            .is_some_and(|end| end == "sh" || end == "py");
     is_script && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_err()
 }
 
@@ -222,7 +230,6 @@ mod tests {
         "backups/old",
         "backups"
     )]
-    #[case("./backup.sh: 3: cannot create log: Permission denied", "log", "")]
     #[case(
         "tar: DIR/backups/b.tar: Cannot open: Permission denied",
         "backups/b.tar",
@@ -249,7 +256,6 @@ mod tests {
         #[case] grant: &str,
     ) {
         let grant = format!("DIR/{grant}");
-        let grant = grant.trim_end_matches('/');
         let expected = format!(r#"Path("DIR/{path}") confine = {{ write = ["{grant}"] }}"#);
         assert_eq!(describe(line), [expected]);
     }
@@ -282,6 +288,12 @@ mod tests {
     #[case("nats: permissions violation for publish to orders")]
     fn other_errors_are_no_denials(#[case] line: &str) {
         assert_eq!(describe(line), [""; 0]);
+    }
+
+    #[test]
+    fn relative_path_that_does_not_exist_gets_no_directory() {
+        let line = "./backup.sh: 3: cannot create log: Permission denied";
+        assert_eq!(describe(line), [r#"Path("log") "#]);
     }
 
     #[test]
