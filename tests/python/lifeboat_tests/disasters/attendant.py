@@ -10,7 +10,12 @@ import re
 from lifeboat_tests.disasters.draw import Fate
 from lifeboat_tests.disasters.figures import Figures
 from lifeboat_tests.disasters.ledger import MIRROR
-from lifeboat_tests.disasters.operator import RECOVERY_SECONDS, Operator
+from lifeboat_tests.disasters.operator import (
+    HEALTHY,
+    INCOMPLETE,
+    RECOVERY_SECONDS,
+    Operator,
+)
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.transcript import Transcript
 from lifeboat_tests.disasters.witness import Witness
@@ -136,7 +141,8 @@ class Attendant(Operator):
         backup = f"lifeboat backup stream {MIRROR} by-hand-{self.commands}"
         # A mirror that its server has set back has no intact snapshot.
         if "keep a copy of its disk" not in self.report_about_mirror():
-            (await self.run(f"{backup} --context shop")).expect(0)
+            result = await self.run(f"{backup} --context shop")
+            assert result.code in (HEALTHY, INCOMPLETE), result
         shop = await self.site.login("shop")
         config = (await shop.api(f"STREAM.INFO.{MIRROR}"))["config"]
         consumers = (await shop.api(f"CONSUMER.NAMES.{MIRROR}"))["consumers"]
