@@ -91,6 +91,7 @@ mod server_config;
 mod server_log;
 mod step_down;
 mod stream_group;
+mod tags;
 mod tap;
 mod tapped_proxies;
 mod temp_dir;

@@ -58,7 +58,7 @@ RUNBOOKS = {
         cause="user backup lacks",
     ),
     "failed-backup": Runbook(
-        backup=f"{BACKUP}s 2>&1 | tee log", cause="took no snapshot of AUDIT"
+        backup=f"{BACKUP}s 2>&1 | tee $1.log", cause="took no snapshot of AUDIT"
     ),
     "skip": Runbook(
         f"{LOAD} --if-exists skip --context restore",
@@ -79,7 +79,7 @@ RUNBOOKS = {
     ),
     "no-ca": Runbook(f"{LOAD} --replace-empty {LOGIN}", cause="pass --tlsca"),
     "hidden-error": Runbook(
-        'lifeboat restore account "$1/latest" --context restore 2>&1 | tee log',
+        'lifeboat restore account "$1/latest" --context restore 2>&1 | tee $1.log',
         cause="latest",
     ),
     "forgotten-stream": Runbook(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 import shlex
 import shutil
 import time
@@ -20,7 +21,9 @@ TRIAGE = "lifeboat triage --sys-context sys --json"
 def unchecked_streams(result: Json, reason: str) -> set[str]:
     """Returns the streams that are listed as not checked for this reason."""
     lines = [row["what"] for row in result["unchecked"] if reason in row["what"]]
-    return {name for line in lines for name in line.split(": ")[-1].split(", ")}
+    # A name can be followed by a count and a backup, in parentheses.
+    lists = (re.sub(r" \(.*?\)", "", line).split(": ")[-1] for line in lines)
+    return {name for names in lists for name in names.split(", ")}
 
 
 def cases_of(result: Json) -> dict[str, str]:

@@ -62,9 +62,9 @@ async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
             newer = await stored(shop, "ORDERS")
 
             await servers.expect(12, f"{REPLACE} --dry-run", "by 3 newer messages")
-            await servers.expect(0, KEEP, "keeps 3 newer messages")
+            await servers.expect(12, KEEP, "keeps 3 newer messages", "2, which COPY")
             assert await stored(shop, "ORDERS") == saved + newer
-            await servers.expect(0, KEEP)
+            await servers.expect(0, f"{KEEP} --no-tally")
             assert await stored(shop, "ORDERS") == saved + newer
             unfinished = {*payloads[4:6], payloads[-1]}
             assert set(await consume(shop, "ORDERS", 3)) == unfinished

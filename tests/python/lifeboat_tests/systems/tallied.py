@@ -220,7 +220,7 @@ async def republication_that_stores_nothing_accepts_no_loss(path: Path) -> None:
         output = await answer(servers, 12, "1", "y", "n")
         assert last_table(output)["ORDERS"].missing.startswith("5, which"), output
         await servers.expect(11, f"triage --backups b {servers.logins()}")
-        await answer(servers, 0, "1", "y", "1", "y")
+        await answer(servers, 0, "1", "y")
         assert await shop.read("ORDERS") == payloads
 
 

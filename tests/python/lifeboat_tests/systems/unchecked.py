@@ -6,7 +6,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume
 from lifeboat_tests.systems.limited import ACCOUNT
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.restricted import RestrictedServers
 
 OF_THE_CLI = [
@@ -24,6 +24,16 @@ OWNER, OPS = f"--context {ACCOUNT}", "--context ops"
 async def start(servers: RestrictedServers) -> Plain:
     await servers.start()
     return await servers.login(ACCOUNT)
+
+
+async def wait_for_worker(shop: Plain, stream: str) -> None:
+    """A consumer without a leader drops requests, and these users can't wait for one."""
+
+    async def probe() -> None:
+        info = await shop.api(f"CONSUMER.INFO.{stream}.worker")
+        assert info and ("cluster" not in info or info["cluster"].get("leader")), info
+
+    await until(probe)
 
 
 async def restore_without_snapshots_and_updates(servers: RestrictedServers) -> None:
@@ -55,6 +65,7 @@ async def restore_without_snapshots_and_updates(servers: RestrictedServers) -> N
         for stream, published in payloads.items():
             info = await shop.api(f"STREAM.INFO.{stream}")
             assert info["config"] == configs[stream], info
+            await wait_for_worker(shop, stream)
             assert await consume(shop, stream, 15) == published[5:]
 
 

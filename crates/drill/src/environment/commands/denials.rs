@@ -146,6 +146,13 @@ fn find_paths(line: &str) -> Vec<&str> {
     if parts.len() > 2 && parts.len() % 2 == 1 {
         return parts.into_iter().skip(1).step_by(2).collect();
     }
+    if let Some((name, reason)) = line.split_once(": ")
+        && reason.eq_ignore_ascii_case(DENIED[0])
+        && !name.contains(' ')
+        && name != "connect"
+    {
+        return vec![name];
+    }
     let words = words_of(line);
     let is_path = |(index, word): &(usize, &&str)| {
         let follows_verb = index
@@ -290,9 +297,10 @@ mod tests {
         assert_eq!(describe(line), [""; 0]);
     }
 
-    #[test]
-    fn relative_path_that_does_not_exist_gets_no_directory() {
-        let line = "./backup.sh: 3: cannot create log: Permission denied";
+    #[rstest]
+    #[case("./backup.sh: 3: cannot create log: Permission denied")]
+    #[case("tee: log: Permission denied")]
+    fn relative_path_that_does_not_exist_gets_no_directory(#[case] line: &str) {
         assert_eq!(describe(line), [r#"Path("log") "#]);
     }
 
