@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
-use crate::spec::Confinement;
 use crate::environment::{Launch, RunningCommand};
 use crate::history::{AccountFact, Clue, CommandRecord};
+use crate::spec::Confinement;
 use crate::spec::{CommandSpec, HostTools};
 
 /// The start of the commands that earlier releases have generated. It hides the user's Kubernetes cluster.
