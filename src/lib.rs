@@ -28,6 +28,7 @@ pub mod ui;
 mod deprecated;
 
 mod qualify;
+mod service;
 
 use lifeboat_drill::{drill, environment, restore_test, spec, steps};
 
@@ -35,7 +36,8 @@ pub use deprecated::*;
 pub use lifeboat_check::{checker, history};
 pub use lifeboat_drill::{
     Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, FAULTS,
-    Fault, Node, RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
+    Fault, Node, RestoreTest, RestoreTestResult, Result, RunningDrill, SERVICE_FAULTS, Setting,
+    Stream,
 };
 
 /// Creates the directories in which runs leave their artifacts.

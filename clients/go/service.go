@@ -7,8 +7,8 @@ const (
 	itemOverhead = 8
 )
 
-// During lets one of the [Faults] hit the messages that work sends. The cluster recovers
-// beside work, and During waits for that. The drill is inconclusive if the fault meets no
+// During lets one of the [Faults] or [ServiceFaults] hit the messages that work sends.
+// The cluster recovers beside work, and During waits for that. The drill is inconclusive if the fault meets no
 // traffic.
 func (d *Drill) During(fault string, work func()) {
 	d.t.Helper()
@@ -18,8 +18,8 @@ func (d *Drill) During(fault string, work func()) {
 }
 
 // Accepted reports the messages that the service has accepted from its callers. The others
-// need not be stored. An item is the exact payload or the Nats-Msg-Id of a message.
-// Repeated calls add items.
+// need not be stored. An item is the exact payload of a message, or an ID that its payload
+// or its headers contain. Repeated calls add items.
 func (d *Drill) Accepted(items []string) {
 	d.t.Helper()
 	d.report(Fields{"request": "accepted"}, items)

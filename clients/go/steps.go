@@ -18,6 +18,21 @@ var Faults = []string{
 	"lost-disk",
 }
 
+// ServiceFaults are the faults of a service that the drill starts as an app.
+var ServiceFaults = []string{
+	"crash-after-delivery",
+	"crash-before-call",
+	"crash-after-call",
+	"crash-after-publish",
+	"crash-before-acknowledgement",
+	"crash-after-acknowledgement",
+	"deployment",
+	"backlog",
+	"slow-job",
+	"failed-work",
+	"poison-message",
+}
+
 // PublishOptions are the optional fields of [Drill.Publish].
 type PublishOptions struct {
 	// Publish the first acknowledged messages again, at most 10,000; the stream has to
@@ -147,6 +162,47 @@ func (d *Drill) WaitApp(app string, options ...WaitAppOptions) {
 	d.run("wait_app", Fields{"app": app}, options)
 }
 
+// SendOptions are the optional fields of [Drill.Send].
+type SendOptions struct {
+	// Pause after each order [default: none].
+	Every time.Duration `step:"every"`
+}
+
+// Send runs the step "send". Publish orders with new IDs for your service.
+//
+// The drill repeats a failed publish with the same `Nats-Msg-Id`. Each order counts as
+// accepted.
+//
+// subject: Subject of a stream.
+//
+// payload: Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+//
+// orders: Number of orders (1 to 100000).
+func (d *Drill) Send(subject string, payload string, orders int, options ...SendOptions) {
+	d.t.Helper()
+	d.run("send", Fields{"subject": subject, "payload": payload, "orders": orders}, options)
+}
+
+// DriveOptions are the optional fields of [Drill.Drive].
+type DriveOptions struct {
+	// Time limit [default: 60s].
+	Within time.Duration `step:"within"`
+}
+
+// Drive runs the step "drive". Run a command that places orders through your service,
+// and prints the ID of each accepted one.
+//
+// Each order needs a new ID, which can begin with `$LIFEBOAT_PREFIX`. The command may
+// fail, and `confine` does not apply to it.
+//
+// command: Command for `sh -c`.
+//
+// orders: Number of orders, which the command gets in `$LIFEBOAT_ORDERS` (1 to 100000).
+func (d *Drill) Drive(command string, orders int, options ...DriveOptions) {
+	d.t.Helper()
+	d.run("drive", Fields{"command": command, "orders": orders}, options)
+}
+
 // WaitConsumedOptions are the optional fields of [Drill.WaitConsumed].
 type WaitConsumedOptions struct {
 	// Time without progress after which the workers have stalled [default: 35s, and longer
@@ -164,6 +220,26 @@ type WaitConsumedOptions struct {
 func (d *Drill) WaitConsumed(options ...WaitConsumedOptions) {
 	d.t.Helper()
 	d.run("wait_consumed", Fields{}, options)
+}
+
+// ReportWorkOptions are the optional fields of [Drill.ReportWork].
+type ReportWorkOptions struct {
+	// Consumer of this work, if the service has several [default: all].
+	Consumer string `step:"consumer"`
+	// Time limit [default: 60s].
+	Within time.Duration `step:"within"`
+}
+
+// ReportWork runs the step "report_work". Run a command that prints a line with the ID
+// for each piece of work that your service has done.
+//
+// Only the IDs of `send` and `drive` count, so the list can have older work. `confine`
+// does not apply to the command.
+//
+// command: Command for `sh -c`, such as a query.
+func (d *Drill) ReportWork(command string, options ...ReportWorkOptions) {
+	d.t.Helper()
+	d.run("report_work", Fields{"command": command}, options)
 }
 
 // DropMessageOptions are the optional fields of [Drill.DropMessage].
@@ -233,18 +309,32 @@ func (d *Drill) DisconnectClients(options ...DisconnectClientsOptions) {
 	d.run("disconnect_clients", Fields{}, options)
 }
 
+// BeginFaultOptions are the optional fields of [Drill.BeginFault].
+type BeginFaultOptions struct {
+	// Application that crashes, or whose work is slow or fails [default: the first one].
+	App string `step:"app"`
+	// Which call to a dependency the fault hits, counted from the next delivery (1 to
+	// 1000) [default: 1].
+	Call int `step:"call"`
+	// Length of an `outage` [default: 3m].
+	Duration time.Duration `step:"for"`
+}
+
 // BeginFault runs the step "begin_fault". Let a standard fault hit the next messages of
 // your clients.
 //
-// The step returns at once. Broken servers recover in the background, and `end_fault`
-// waits for that.
+// The step does not wait for the messages. Servers and services recover in the
+// background, and `end_fault` waits for that.
 //
 // fault: The fault. One of "lost-publish", "lost-acknowledgement", "lost-delivery",
 // "lost-worker-acknowledgement", "delay", "disconnect", "killed-leader",
-// "rolling-restart", "full-restart", "lost-disk".
-func (d *Drill) BeginFault(fault string) {
+// "rolling-restart", "full-restart", "lost-disk", "crash-after-delivery",
+// "crash-before-call", "crash-after-call", "crash-after-publish",
+// "crash-before-acknowledgement", "crash-after-acknowledgement", "deployment",
+// "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer".
+func (d *Drill) BeginFault(fault string, options ...BeginFaultOptions) {
 	d.t.Helper()
-	d.run("begin_fault", Fields{"fault": fault}, nil)
+	d.run("begin_fault", Fields{"fault": fault}, options)
 }
 
 // EndFault runs the step "end_fault". Wait until the fault of `begin_fault` has hit,

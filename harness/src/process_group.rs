@@ -44,6 +44,11 @@ impl ProcessGroup {
         command.process_group(self.id.as_raw_nonzero().get())
     }
 
+    /// Stops its processes where they are.
+    pub fn freeze(&self) {
+        let _sent = kill_process_group(self.id, Signal::STOP);
+    }
+
     /// Sends SIGTERM to its processes.
     pub fn terminate(&self) {
         // All processes may have exited.

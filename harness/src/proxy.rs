@@ -13,7 +13,7 @@ mod relay;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
@@ -55,6 +55,16 @@ struct Settings {
 }
 
 impl Settings {
+    fn healthy(target: ProxyTarget) -> Self {
+        Self {
+            target,
+            forward: TrafficRule::HEALTHY,
+            backward: TrafficRule::HEALTHY,
+            losses: 0,
+            is_gateway: false,
+        }
+    }
+
     /// Whether neither direction is blocked.
     fn is_open(&self) -> bool {
         let mut rules = [&self.forward, &self.backward].into_iter();
@@ -93,17 +103,38 @@ impl Route {
 
     pub(crate) async fn relay(
         self,
-        client: TcpStream,
+        mut client: TcpStream,
         mut tap: Box<dyn Tap>,
         login: Option<&ProxyLogin>,
     ) {
         tap.admission().await;
         let disconnection = tap.disconnection();
+        let tap = Mutex::new(tap);
         tokio::select! {
             biased;
             () = disconnection => {}
-            () = relay(client, self.0, Some(Mutex::new(tap)), login) => {}
+            () = relay(&mut client, self.0, Some(&tap), login) => return,
         }
+        let mut tap = tap.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if let farewell @ [_, ..] = tap.farewell() {
+            let _sent = client.try_write(farewell);
+        }
+    }
+}
+
+/// A target that is no node. Dropping it closes the connections of its route.
+#[derive(Debug)]
+pub(crate) struct FixedTarget(watch::Sender<Settings>);
+
+impl FixedTarget {
+    pub(crate) fn new(address: SocketAddr) -> Self {
+        Self(watch::Sender::new(Settings::healthy(ProxyTarget::Forward(
+            address,
+        ))))
+    }
+
+    pub(crate) fn route(&self) -> Route {
+        Route(self.0.subscribe())
     }
 }
 
@@ -117,13 +148,7 @@ pub(crate) struct Proxy {
 impl Proxy {
     /// Starts a proxy on a free port of an address. It refuses connections until it has a target.
     pub(crate) async fn bind(thread: &RuntimeThread, host: IpAddr) -> io::Result<Self> {
-        let (settings, receiver) = watch::channel(Settings {
-            target: ProxyTarget::Refuse,
-            forward: TrafficRule::HEALTHY,
-            backward: TrafficRule::HEALTHY,
-            losses: 0,
-            is_gateway: false,
-        });
+        let (settings, receiver) = watch::channel(Settings::healthy(ProxyTarget::Refuse));
         let address = thread
             .run(async move {
                 let listener = TcpListener::bind((host, 0)).await?;
@@ -179,7 +204,10 @@ async fn serve(listener: TcpListener, mut settings: watch::Receiver<Settings>) {
         tokio::select! {
             accepted = listener.accept() => {
                 match accepted {
-                    Ok((stream, _)) => drop(tokio::spawn(relay(stream, settings.clone(), None, None))),
+                    Ok((mut stream, _)) => {
+                        let settings = settings.clone();
+                        tokio::spawn(async move { relay(&mut stream, settings, None, None).await });
+                    }
                     // Most likely, there are no free file descriptors. An immediate retry would be a busy loop.
                     Err(_) => pause_for(ACCEPT_RETRY_DELAY).await,
                 }

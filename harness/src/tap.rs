@@ -50,4 +50,9 @@ pub trait Tap: Send {
     fn disconnection(&mut self) -> Cue {
         Box::pin(std::future::pending())
     }
+    /// The last bytes that the client receives at such a disconnection.
+    #[doc(hidden)]
+    fn farewell(&mut self) -> &'static [u8] {
+        &[]
+    }
 }

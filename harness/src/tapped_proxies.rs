@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::error::{Result, io_error};
 use crate::login::ProxyLogin;
 use crate::node::Node;
-use crate::proxy::{ACCEPT_RETRY_DELAY, Route};
+use crate::proxy::{ACCEPT_RETRY_DELAY, FixedTarget, Route};
 use crate::runtime_thread::RuntimeThread;
 use crate::tap::Tap;
 use crate::wait::pause_for;
@@ -29,6 +29,7 @@ pub struct TappedProxies {
     addresses: Vec<SocketAddr>,
     login: Option<Arc<ProxyLogin>>,
     routes: watch::Sender<Vec<Route>>,
+    target: Option<FixedTarget>,
     /// Not the thread of a cluster, so that taps do not delay the traffic between servers.
     _thread: RuntimeThread,
 }
@@ -43,7 +44,7 @@ impl TappedProxies {
         count: usize,
         new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
     ) -> Result<Self> {
-        Self::open(count, None, Arc::new(new_tap)).await
+        Self::open(count, None, None, Arc::new(new_tap)).await
     }
 
     /// Like [`Self::bind`], for clients with logins of their own. Taps see the replaced login, and no TLS.
@@ -55,17 +56,51 @@ impl TappedProxies {
         login: ProxyLogin,
         new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
     ) -> Result<Self> {
-        Self::open(count, Some(Arc::new(login)), Arc::new(new_tap)).await
+        Self::bind_at(None, count, login, new_tap).await
     }
 
-    async fn open(count: usize, login: Option<Arc<ProxyLogin>>, new_tap: NewTap) -> Result<Self> {
+    /// Like [`Self::bind_with_login`], with a fixed port for the first address.
+    #[doc(hidden)]
+    pub async fn bind_at(
+        port: Option<u16>,
+        count: usize,
+        login: ProxyLogin,
+        new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        Self::open(count, port, Some(Arc::new(login)), Arc::new(new_tap)).await
+    }
+
+    /// Opens one address that leads to a server of any protocol, such as a database.
+    #[doc(hidden)]
+    pub async fn bind_before(
+        target: SocketAddr,
+        new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        let mut proxies = Self::bind(1, new_tap).await?;
+        let target = proxies.target.insert(FixedTarget::new(target));
+        proxies.routes.send_replace(vec![target.route()]);
+        Ok(proxies)
+    }
+
+    #[doc(hidden)]
+    pub fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
+    }
+
+    async fn open(
+        count: usize,
+        mut first_port: Option<u16>,
+        login: Option<Arc<ProxyLogin>>,
+        new_tap: NewTap,
+    ) -> Result<Self> {
         let thread = RuntimeThread::start().map_err(io_error("starting a thread"))?;
         let (routes, mut addresses) = (watch::Sender::new(Vec::new()), Vec::new());
         for first in 0..count {
             let (receiver, new_tap) = (routes.subscribe(), Arc::clone(&new_tap));
             let login = login.clone();
+            let port = first_port.take().unwrap_or(0);
             let bound = thread.run(async move {
-                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+                let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
                 let address = listener.local_addr()?;
                 tokio::spawn(serve(listener, first, receiver, login, new_tap));
                 Ok::<_, io::Error>(address)
@@ -76,6 +111,7 @@ impl TappedProxies {
             addresses,
             login,
             routes,
+            target: None,
             _thread: thread,
         })
     }

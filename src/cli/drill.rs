@@ -7,6 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
 
 use super::explore::{DrillExplore, EXPLORE_HELP};
+use super::service::DrillService;
 use super::{
     Connect, EXIT_CODES, Names, Reports, RuntimeArgs, ServerArgs, TableArgs, with_examples,
 };
@@ -20,6 +21,12 @@ pub(crate) enum Drill {
     /// or pattern are skipped if this machine can't run them. The exit code is then 11, unless --allow-skipped names them.
     #[command(after_help = with_examples(&["lifeboat drill run r3-leader-replaced --server-version 2.14.6", "lifeboat drill run drills/*.toml --junit drills.xml --html"]))]
     Run(DrillRun),
+    /// Crash, slow and redeploy your service, and check the work of each order
+    ///
+    /// It starts your service on a new cluster, places orders, and runs one drill for each fault: crashes at each step of a
+    /// message, a deployment, slow and failing work, and faults of the network and the servers. It saves the drills as
+    /// scenario files. The exit code is 0 if all pass, 10 if one fails, and 11 if one is inconclusive.
+    Service(Box<DrillService>),
     /// Write the first drills for your own streams
     ///
     /// It reads the streams and consumers from a live system, which it does not change, or from --definitions. It writes

@@ -21,6 +21,7 @@ mod repair;
 mod repo;
 mod report;
 mod restore_test;
+mod service;
 mod shared;
 mod system;
 
@@ -59,6 +60,7 @@ pub(crate) use repo::{
 };
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
+pub(crate) use service::{Delivery, DrillService};
 pub(crate) use shared::{Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs};
 pub(crate) use system::{SystemConnect, SystemNames, Triage};
 

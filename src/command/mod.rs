@@ -193,6 +193,7 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
 async fn run_drills(drill: Drill) -> Outcome {
     match drill {
         Drill::Run(options) => drill::run::run(options).await,
+        Drill::Service(options) => Box::pin(drill::service::run(*options)).await,
         Drill::Init(options) => drill::init::run(*options).await,
         Drill::List { scenarios, json } => drill::scenarios::list(&scenarios, json),
         Drill::Show { name } => drill::scenarios::show(&name),

@@ -61,6 +61,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let body = html! {
         (problems(run))
         @if let Some(cause) = cause { (findings::cause(cause)) }
+        @if let Some(story) = details.delivery.as_ref().and_then(|delivery| delivery.story.as_ref()) { (super::story::section(story)) }
         @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default(), model.as_ref().map_or(0, count_consumed))) }
         @if let Some(record) = record {
             @if cause.is_some() { (findings::consequences(&record.report.findings)) }

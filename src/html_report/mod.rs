@@ -26,7 +26,9 @@ mod plot_style;
 mod qualification;
 mod replicas;
 mod restore_test;
+mod service;
 mod step_chart;
+mod story;
 mod timeline;
 mod timeline_charts;
 mod timeline_panels;
@@ -35,6 +37,7 @@ use std::path::{Path, PathBuf};
 
 pub use error::HtmlReportError;
 pub(crate) use qualification::qualification_html;
+pub(crate) use service::service_html;
 
 use artifacts::Artifacts;
 

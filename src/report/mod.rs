@@ -30,6 +30,7 @@ mod restored;
 mod salvage;
 mod saved;
 mod servers;
+pub(crate) mod service;
 mod skipped;
 mod system;
 pub(crate) mod tally;

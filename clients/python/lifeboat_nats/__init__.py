@@ -7,11 +7,12 @@ cluster. At the end, Lifeboat reads every replica, and checks each acknowledged 
 from ._drill import Drill, drill
 from ._errors import DrillFailed, Error, StepFailed
 from ._results import Finding, Result, Status
-from ._steps import FAULTS
+from ._steps import FAULTS, SERVICE_FAULTS
 from ._sync import SyncDrill
 
 __all__ = [
     "FAULTS",
+    "SERVICE_FAULTS",
     "Drill",
     "DrillFailed",
     "Error",

@@ -111,6 +111,7 @@ class Drill(Steps):
         self._lab: Lab | None = None
         self._result: Result | None = None
         self._has_steps = False
+        self._is_abandoned = False
 
     async def __aenter__(self) -> Drill:
         __tracebackhide__ = True
@@ -140,7 +141,7 @@ class Drill(Steps):
     ) -> None:
         __tracebackhide__ = True
         try:
-            if exception is None and self._result is None:
+            if exception is None and self._result is None and not self._is_abandoned:
                 await self.finish()
             elif exception and is_failure(exception) and self._result is None:
                 attach(exception, await self._explain_failure())
@@ -160,6 +161,10 @@ class Drill(Steps):
             return f"Lifeboat could not check the drill: {error}"
         return describe(self._result)
 
+    def _abandon(self) -> None:
+        """Leave the drill of a skipped test unchecked."""
+        self._is_abandoned = True
+
     async def _recover_before_finish(self) -> None:
         """Bring back the nodes that a test has left down."""
         if self._has_steps and self._result is None:
@@ -167,7 +172,7 @@ class Drill(Steps):
 
     @contextlib.asynccontextmanager
     async def during(self, fault: str) -> AsyncIterator[None]:
-        """Let one of the `FAULTS` hit the messages that are sent inside the block.
+        """Let one of `FAULTS` or `SERVICE_FAULTS` hit the messages of the block.
 
         The cluster recovers beside the block, whose end waits for that. The drill is
         inconclusive if the fault meets no traffic.
@@ -192,7 +197,7 @@ class Drill(Steps):
 
         The others need not be stored. Repeated calls add items.
 
-        :param items: The exact payload or the `Nats-Msg-Id` of each message.
+        :param items: The exact payload of each message, or an ID that it contains.
         """
         __tracebackhide__ = True
         for batch in batches(items):
@@ -203,8 +208,8 @@ class Drill(Steps):
     ) -> None:
         """Report the work that the service has done. Repeated calls add items.
 
-        :param items: The exact payload or the `Nats-Msg-Id` of a message, for each
-            time that its work was done.
+        :param items: The exact payload of a message, or an ID that it contains, for
+            each time that its work was done.
         :param consumer: The consumer of this work, if the service has several.
         """
         __tracebackhide__ = True

@@ -8,7 +8,7 @@ from typing import Union
 from uuid import UUID
 
 Item = Union[bytes, str, int, UUID]
-"""The exact payload of a message, or its `Nats-Msg-Id`."""
+"""The exact payload of a message, or an ID that its payload or headers contain."""
 
 # A request has at most 1 MiB.
 BATCH_BYTES = 512 << 10

@@ -58,6 +58,7 @@ class Lab:
             raise Error(f"can't run {program}: {error}", "not-started") from error
         self._thread = ThreadPoolExecutor(max_workers=1)
         self._is_closed = False
+        self._has_finished = False
         self._last_exchange: Future[Json] | None = None
 
     @property
@@ -72,6 +73,7 @@ class Lab:
         line = json.dumps({"request": request, **fields}, default=to_json)
         self._last_exchange = self._thread.submit(self._exchange, line)
         response = await asyncio.wrap_future(self._last_exchange)
+        self._has_finished |= response["response"] == "finished"
         if response["response"] != "error":
             return response
         if response["kind"] == "step-failed":
@@ -81,7 +83,9 @@ class Lab:
     def close(self) -> None:
         """Returns when the servers are gone. An unfinished drill keeps its logs."""
         self._is_closed = True
-        self._process.terminate()
+        # After its result, the program exits by itself.
+        if not self._has_finished:
+            self._process.terminate()
         try:
             self._process.wait(EXIT_SECONDS)
         except subprocess.TimeoutExpired:

@@ -207,6 +207,62 @@ class Steps(ABC):
         }
         await self.step("wait_app", fields)
 
+    async def send(
+        self,
+        subject: str,
+        payload: str,
+        orders: int,
+        *,
+        every: Duration | None = None,
+    ) -> None:
+        """Publish orders with new IDs for your service.
+
+        The drill repeats a failed publish with the same `Nats-Msg-Id`. Each order
+        counts as accepted.
+
+        :param subject: Subject of a stream.
+
+        :param payload: Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+
+        :param orders: Number of orders (1 to 100000).
+
+        :param every: Pause after each order [default: none].
+        """
+        fields = {
+            "subject": subject,
+            "payload": payload,
+            "orders": orders,
+            "every": duration_text(every),
+        }
+        await self.step("send", fields)
+
+    async def drive(
+        self,
+        command: str,
+        orders: int,
+        *,
+        within: Duration | None = None,
+    ) -> None:
+        """Run a command that places orders through your service, and prints the ID of
+        each accepted one.
+
+        Each order needs a new ID, which can begin with `$LIFEBOAT_PREFIX`. The command
+        may fail, and `confine` does not apply to it.
+
+        :param command: Command for `sh -c`.
+
+        :param orders: Number of orders, which the command gets in `$LIFEBOAT_ORDERS` (1
+        to 100000).
+
+        :param within: Time limit [default: 60s].
+        """
+        fields = {
+            "command": command,
+            "orders": orders,
+            "within": duration_text(within),
+        }
+        await self.step("drive", fields)
+
     async def wait_consumed(
         self,
         *,
@@ -228,6 +284,33 @@ class Steps(ABC):
             "within": duration_text(within),
         }
         await self.step("wait_consumed", fields)
+
+    async def report_work(
+        self,
+        command: str,
+        *,
+        consumer: str | None = None,
+        within: Duration | None = None,
+    ) -> None:
+        """Run a command that prints a line with the ID for each piece of work that your
+        service has done.
+
+        Only the IDs of `send` and `drive` count, so the list can have older work.
+        `confine` does not apply to the command.
+
+        :param command: Command for `sh -c`, such as a query.
+
+        :param consumer: Consumer of this work, if the service has several [default:
+        all].
+
+        :param within: Time limit [default: 60s].
+        """
+        fields = {
+            "command": command,
+            "consumer": consumer,
+            "within": duration_text(within),
+        }
+        await self.step("report_work", fields)
 
     async def drop_message(
         self,
@@ -346,17 +429,45 @@ class Steps(ABC):
             "rolling-restart",
             "full-restart",
             "lost-disk",
+            "crash-after-delivery",
+            "crash-before-call",
+            "crash-after-call",
+            "crash-after-publish",
+            "crash-before-acknowledgement",
+            "crash-after-acknowledgement",
+            "deployment",
+            "backlog",
+            "slow-job",
+            "failed-work",
+            "poison-message",
+            "outage",
+            "deleted-consumer",
         ],
+        *,
+        app: str | None = None,
+        call: int | None = None,
+        duration: Duration | None = None,
     ) -> None:
         """Let a standard fault hit the next messages of your clients.
 
-        The step returns at once. Broken servers recover in the background, and
-        `end_fault` waits for that.
+        The step does not wait for the messages. Servers and services recover in the
+        background, and `end_fault` waits for that.
 
         :param fault: The fault.
+
+        :param app: Application that crashes, or whose work is slow or fails [default:
+        the first one].
+
+        :param call: Which call to a dependency the fault hits, counted from the next
+        delivery (1 to 1000) [default: 1].
+
+        :param duration: Length of an `outage` [default: 3m].
         """
         fields = {
             "fault": fault,
+            "app": app,
+            "call": call,
+            "for": duration_text(duration),
         }
         await self.step("begin_fault", fields)
 
@@ -2227,3 +2338,18 @@ FAULTS: tuple[str, ...] = (
     "lost-disk",
 )
 """The standard faults, for `Drill.during`."""
+
+SERVICE_FAULTS: tuple[str, ...] = (
+    "crash-after-delivery",
+    "crash-before-call",
+    "crash-after-call",
+    "crash-after-publish",
+    "crash-before-acknowledgement",
+    "crash-after-acknowledgement",
+    "deployment",
+    "backlog",
+    "slow-job",
+    "failed-work",
+    "poison-message",
+)
+"""The faults of a service that the drill starts as an `app`."""

@@ -17,6 +17,8 @@ from ._sync import SyncDrill, block_on
 VERSION_FIXTURE = "lifeboat_server_version"
 # The reports of the failed tests, on each test and on its module.
 FAILURES = "_lifeboat_failures"
+# Set on a test that has skipped itself.
+SKIPPED = "_lifeboat_skipped"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -46,6 +48,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
+    if report.skipped:
+        setattr(item, SKIPPED, True)
     if report.failed:
         for node in item.listchain():
             getattr(node, FAILURES, []).append(report)
@@ -94,6 +98,9 @@ def run_drill(request: pytest.FixtureRequest, version: str | None) -> Iterator[D
     running = drill(**arguments_of(request, version))
     with SyncDrill(running):
         yield running
+        if getattr(request.node, SKIPPED, False):
+            running._abandon()
+            return
         if not failures:
             block_on(running._recover_before_finish())
             return

@@ -51,7 +51,8 @@ pub use embedded::{
     RestoreTest, RestoreTestResult, Result, RunningDrill, Setting, Stream,
 };
 pub use lifeboat_check::checker::{
-    AppMetrics, Coverage, DeliveryMetrics, Finding, FindingKind, LostRange, Metrics,
+    AppMetrics, Coverage, DeliveryMetrics, Finding, FindingKind, LostRange, MessageStory, Metrics,
+    Moment, Party,
 };
 pub use lifeboat_check::history::{
     DeliveryGuarantee, LossScope, NodeObservation, NodeStatus, Observation, ReplicaObservation,
@@ -60,4 +61,4 @@ pub use lifeboat_check::history::{
 pub use lifeboat_check::model::TestResult;
 pub use lifeboat_harness::Runtime;
 #[doc(inline)]
-pub use spec::{FAULTS, Fault};
+pub use spec::{FAULTS, Fault, SERVICE_FAULTS};

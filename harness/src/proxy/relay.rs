@@ -44,14 +44,14 @@ impl Direction {
 
 /// Relays one connection until either side closes it or the target changes.
 pub(super) async fn relay(
-    mut client: TcpStream,
+    client: &mut TcpStream,
     mut settings: watch::Receiver<Settings>,
-    tap: Option<SharedTap>,
+    tap: Option<&SharedTap>,
     login: Option<&ProxyLogin>,
 ) {
     let mut early = BytesMut::new();
     let losses = settings.borrow().losses;
-    let Some(target) = wait_for_target(&mut client, &mut early, &mut settings).await else {
+    let Some(target) = wait_for_target(client, &mut early, &mut settings).await else {
         return;
     };
     let Ok(mut server) = TcpStream::connect(target).await else {
@@ -59,7 +59,7 @@ pub(super) async fn relay(
     };
     // Servers batch their messages already. Nagle's algorithm would only add latency.
     let _nodelay = (client.set_nodelay(true), server.set_nodelay(true));
-    let (rules, tap) = (settings.clone(), tap.as_ref());
+    let rules = settings.clone();
     let relayed = async {
         let socket = client.peer_addr().ok().zip(client.local_addr().ok());
         let (reader, writer) = client.split();

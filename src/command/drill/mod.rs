@@ -16,3 +16,4 @@ pub(super) mod run;
 pub(super) mod scenarios;
 mod selection;
 mod server_config;
+pub(super) mod service;

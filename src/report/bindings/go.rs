@@ -1,7 +1,7 @@
 //! The methods of the Go client, formatted as gofmt does. The optional fields of a step are a struct.
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
-use lifeboat_drill::FAULTS;
+use lifeboat_drill::{FAULTS, Fault, SERVICE_FAULTS};
 
 /// Fields that steps have gained since their struct was released. A new field would break literals without keys.
 const LATER_FIELDS: &[(&str, &str)] = &[
@@ -19,9 +19,13 @@ const LATER_FIELDS: &[(&str, &str)] = &[
 
 pub(super) fn file(methods: &[Method]) -> String {
     let functions: String = methods.iter().map(function).collect();
-    let faults = Vec::from_iter(FAULTS.iter().map(|fault| format!("\t\"{fault}\",\n"))).concat();
+    let list = |faults: &[Fault]| {
+        Vec::from_iter(faults.iter().map(|fault| format!("\t\"{fault}\",\n"))).concat()
+    };
+    let (faults, of_service) = (list(FAULTS), list(SERVICE_FAULTS));
     let faults = format!(
-        "// Faults are the standard faults, for [Drill.During].\nvar Faults = []string{{\n{faults}}}\n"
+        "// Faults are the standard faults, for [Drill.During].\nvar Faults = []string{{\n{faults}}}\n\n\
+         // ServiceFaults are the faults of a service that the drill starts as an app.\nvar ServiceFaults = []string{{\n{of_service}}}\n"
     );
     format!("// {NOTICE}\n\npackage lifeboat\n\nimport \"time\"\n\n{faults}{functions}")
 }

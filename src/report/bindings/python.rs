@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, quoted};
-use lifeboat_drill::FAULTS;
+use lifeboat_drill::{FAULTS, Fault, SERVICE_FAULTS};
 
 const INDENT: &str = "        ";
 const MAX_LINE: usize = 88;
@@ -28,9 +28,13 @@ class Steps(ABC):
 
 pub(super) fn file(methods: &[Method]) -> String {
     let functions = String::from_iter(methods.iter().map(function));
-    let faults = Vec::from_iter(FAULTS.iter().map(|fault| format!("    \"{fault}\",\n"))).concat();
+    let list = |faults: &[Fault]| {
+        Vec::from_iter(faults.iter().map(|fault| format!("    \"{fault}\",\n"))).concat()
+    };
+    let (faults, of_service) = (list(FAULTS), list(SERVICE_FAULTS));
     format!(
-        "# {NOTICE}\n{HEAD}{functions}\n\nFAULTS: tuple[str, ...] = (\n{faults})\n\"\"\"The standard faults, for `Drill.during`.\"\"\"\n"
+        "# {NOTICE}\n{HEAD}{functions}\n\nFAULTS: tuple[str, ...] = (\n{faults})\n\"\"\"The standard faults, for `Drill.during`.\"\"\"\n\n\
+         SERVICE_FAULTS: tuple[str, ...] = (\n{of_service})\n\"\"\"The faults of a service that the drill starts as an `app`.\"\"\"\n"
     )
 }
 

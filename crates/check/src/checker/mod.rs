@@ -22,7 +22,7 @@ mod verdict;
 
 pub use apps::{AppMetrics, LostRange};
 pub use coverage::Coverage;
-pub use delivery::DeliveryMetrics;
+pub use delivery::{DeliveryMetrics, MessageStory, Moment, Party};
 pub use finding::{CheckReport, Finding, FindingKind, Metrics};
 pub use metrics::{LostMessage, StreamLosses, WriteOutage};
 pub use record::RunRecord;

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::command::Denial;
+use super::instance::{DependencyCall, InstanceEvent};
 use super::outcome::PublishOutcome;
 use lifeboat_archive::model::Digest;
 
@@ -95,6 +96,15 @@ pub enum AppEvent {
     /// Its user lacks a permission.
     #[doc(hidden)]
     Denied(Denial),
+    /// One of its instances starts or ends, while the application as a whole keeps running.
+    #[doc(hidden)]
+    Instance(InstanceEvent),
+    /// A fault has hit a call to one of its dependencies.
+    #[doc(hidden)]
+    Called(DependencyCall),
+    /// The number of calls to its dependencies since its first delivery.
+    #[doc(hidden)]
+    CallsCounted(u64),
 }
 
 impl AppEvent {
@@ -216,6 +226,10 @@ pub struct AppDelivery {
     /// Not set if the consumer delivers only headers.
     #[doc(hidden)]
     pub payload: Option<Digest>,
+    /// The newest instance of the application when the connection began. Not set for clients that the drill does not start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub instance: Option<u32>,
 }
 
 /// The response of an application to a delivery.
@@ -228,6 +242,14 @@ pub struct AppAck {
     /// Whether the consumer is done with the message. Otherwise the application rejected it, or needs more time.
     #[doc(hidden)]
     pub is_final: bool,
+    /// Whether it only asks for more time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[doc(hidden)]
+    pub is_progress: bool,
+    /// The delivery of the message to which it responds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub attempt: Option<u64>,
 }
 
 /// A request that moves a consumer back or forward.

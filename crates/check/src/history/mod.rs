@@ -9,6 +9,7 @@ mod command;
 mod disk;
 mod event;
 mod file;
+mod instance;
 mod loss_scope;
 mod observation;
 mod outcome;
@@ -47,5 +48,6 @@ pub use {
     app::{AppReset, NO_RESPONDERS},
     cluster::{ClusterState, GroupName, ReplicaReport, Shortfall},
     command::{Bar, Barrier, Clue, CommandRecord, Denial},
-    service::ServiceFact,
+    instance::{CallFate, DependencyCall, InstanceChange, InstanceEvent},
+    service::{DRIVER, FaultKind, PullState, SENDER, ServiceFact},
 };

@@ -1,10 +1,19 @@
 //! What a test expects of the user's service, and what the test and the drill report about the service's work.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::app::AppConsumer;
 use lifeboat_archive::model::Digest;
+
+/// The application with which the step `send` publishes. The name of an `[[app]]` can't have a space.
+#[doc(hidden)]
+pub const SENDER: &str = "order sender";
+/// The application at whose address the command of the step `drive` can publish.
+#[doc(hidden)]
+pub const DRIVER: &str = "order command";
 
 /// How often a service has to store and process each message that it sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -48,4 +57,45 @@ pub enum ServiceFact {
     },
     /// The last step has ended. Later messages need not be finished.
     StepsEnded,
+    /// The work on each subject has to follow the order of its stream.
+    OrderExpected,
+    /// Steps place the orders, so that messages without one of their IDs are not part of the test.
+    OrdersPlaced,
+    /// The items that are IDs, each with the names of the messages that contain it. A name is the digest of a payload, or of
+    /// the headers if only they distinguish the message.
+    Identified(BTreeMap<String, Vec<Digest>>),
+    /// A standard fault begins. Its effects can last until the next one.
+    FaultBegan(FaultKind),
+    /// The work of this message always fails.
+    Poisoned {
+        consumer: AppConsumer,
+        sequence: u64,
+    },
+    /// What became of the last pull request of a worker that has stalled.
+    LastPull {
+        consumer: AppConsumer,
+        state: PullState,
+    },
+}
+
+/// The standard faults that checkers distinguish.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum FaultKind {
+    Backlog,
+    DeletedConsumer,
+    Other,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum PullState {
+    /// The worker has connected again since then.
+    BeforeReconnect,
+    /// A server ended it with this status, such as 503.
+    Status(u16),
+    /// It can stay open for ever.
+    WithoutExpiry,
 }

@@ -12,6 +12,8 @@ use lifeboat_archive::model::filter_subjects;
 /// A drill does not wait for redeliveries that take longer.
 const LONGEST_REDELIVERY: Duration = Duration::from_secs(40);
 
+const DEFAULT_ACK_WAIT: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, Copy)]
 #[doc(hidden)]
 pub struct ConsumerRules<'a>(pub &'a Map<String, Value>);
@@ -84,6 +86,16 @@ impl<'a> ConsumerRules<'a> {
         let backoff = self.0.get("backoff").and_then(Value::as_array);
         let backoff = backoff.into_iter().flatten().filter_map(Value::as_u64);
         (backoff.chain(self.limit("ack_wait"))).map(Duration::from_nanos)
+    }
+
+    pub fn first_backoff(self) -> Option<Duration> {
+        let first = self.0.get("backoff")?.get(0)?;
+        first.as_u64().map(Duration::from_nanos)
+    }
+
+    /// The time for the first delivery of a message. Servers replace `ack_wait` by the first value of `backoff`.
+    pub fn ack_wait(self) -> Duration {
+        self.redelivery_delays().next().unwrap_or(DEFAULT_ACK_WAIT)
     }
 
     pub fn redelivers_late(self) -> bool {

@@ -45,6 +45,7 @@ async fn finish_service(context: &DrillContext<'_>) {
         outcome = context.finish_work().await;
     }
     context.end_client_faults();
+    context.record_ids();
     if let Err(error) = outcome {
         context.record(Event::DrillAborted {
             reason: error.reason().to_owned(),
@@ -56,7 +57,12 @@ async fn await_app(context: &DrillContext<'_>, app: &App) {
     app.record(AppEvent::Awaited);
     let (started, backlogs) = (Instant::now(), RefCell::new(BTreeMap::new()));
     // The checker decides from the events.
-    let _works = until(app.spec.within, || async {
+    let within = if context.has_service_failed() {
+        Duration::ZERO
+    } else {
+        app.spec.within
+    };
+    let _works = until(within, || async {
         if !app.is_running() {
             return Probe::Ready(());
         }

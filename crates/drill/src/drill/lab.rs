@@ -147,8 +147,8 @@ impl<'c, 'a> Lab<'c, 'a> {
                     let _received = saved.send(());
                 }
                 LabCommand::Doubt(reason) => self.context.record(Event::DrillAborted { reason }),
-                LabCommand::Report { fact, recorded } => {
-                    self.context.record_service(fact);
+                LabCommand::Report { report, recorded } => {
+                    self.context.record_report(report);
                     let _received = recorded.send(());
                 }
                 LabCommand::FailTest => {

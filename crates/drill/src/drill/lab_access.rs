@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use lifeboat_harness::ProxyLogin;
 use serde::{Deserialize, Serialize};
 
 use crate::environment::{Declarations, DrillContext, Guests};
@@ -48,7 +49,13 @@ pub(super) async fn admit_guests(
             return Ok(None);
         }
     };
-    let guests = Guests::bind(context.cluster(), declarations, context.apps.wiring.clone()).await;
+    let cluster = context.cluster();
+    let has_own_users =
+        cluster.credentials().creds.is_some() || context.setup.access.logins().next().is_some();
+    // Some libraries ignore the login in a URL, and a service can have a login of its own.
+    let login = (!has_own_users)
+        .then(|| ProxyLogin::new(cluster.credentials()).keep(cluster.system_credentials()));
+    let guests = Guests::bind(cluster, login, declarations, context.apps.wiring.clone()).await;
     let guests = Arc::new(guests.map_err(describe_failure)?);
     context.apps.admit(Arc::clone(&guests));
     Ok(Some(guests))

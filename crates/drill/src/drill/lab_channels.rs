@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::lab_access::LabAccess;
-use crate::environment::LoadCounters;
-use crate::history::{Observation, ServiceFact, StepResult};
+use crate::environment::{LoadCounters, Report};
+use crate::history::{Observation, StepResult};
 use crate::scenario::ScenarioRecorder;
 use crate::spec::{AppSpec, Diagnostic, NodeSelector};
 
@@ -37,7 +37,7 @@ pub enum LabCommand {
     Doubt(String),
     /// Records what a test reports about its service.
     Report {
-        fact: ServiceFact,
+        report: Report,
         recorded: oneshot::Sender<()>,
     },
     /// Shortens the final waits, because the test has failed anyway.

@@ -110,6 +110,11 @@ impl DrillBuilder {
         self.with(&["expect", "delivery"], word(guarantee))
     }
 
+    /// Fails unless the [reported work](RunningDrill::processed) on each subject is in the order of its stream.
+    pub fn expect_ordered(self) -> Self {
+        self.with(&["expect", "ordered"], true.into())
+    }
+
     /// Fails if streams, consumers and applications do not work again this long after the first fault.
     pub fn max_recovery_time(self, time: Duration) -> Self {
         self.with(&["expect", "recovery_time"], duration(time))

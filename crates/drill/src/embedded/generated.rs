@@ -107,6 +107,62 @@ impl RunningDrill {
         self.run_step("wait_app", options.0.text("app", app)).await
     }
 
+    /// Publish orders with new IDs for your service.
+    ///
+    /// The drill repeats a failed publish with the same `Nats-Msg-Id`. Each order
+    /// counts as accepted.
+    ///
+    /// `subject`: Subject of a stream.
+    ///
+    /// `payload`: Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+    ///
+    /// `orders`: Number of orders (1 to 100000).
+    pub async fn send(&mut self, subject: &str, payload: &str, orders: u64) -> Result {
+        self.run_step("send", Fields::default().text("subject", subject).text("payload", payload).number("orders", orders)).await
+    }
+
+    /// Publish orders with new IDs for your service.
+    ///
+    /// The drill repeats a failed publish with the same `Nats-Msg-Id`. Each order
+    /// counts as accepted.
+    ///
+    /// `subject`: Subject of a stream.
+    ///
+    /// `payload`: Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+    ///
+    /// `orders`: Number of orders (1 to 100000).
+    pub async fn send_with(&mut self, subject: &str, payload: &str, orders: u64, options: SendOptions) -> Result {
+        self.run_step("send", options.0.text("subject", subject).text("payload", payload).number("orders", orders)).await
+    }
+
+    /// Run a command that places orders through your service, and prints the ID of each
+    /// accepted one.
+    ///
+    /// Each order needs a new ID, which can begin with `$LIFEBOAT_PREFIX`. The command
+    /// may fail, and `confine` does not apply to it.
+    ///
+    /// `command`: Command for `sh -c`.
+    ///
+    /// `orders`: Number of orders, which the command gets in `$LIFEBOAT_ORDERS` (1 to
+    /// 100000).
+    pub async fn drive(&mut self, command: &str, orders: u64) -> Result {
+        self.run_step("drive", Fields::default().text("command", command).number("orders", orders)).await
+    }
+
+    /// Run a command that places orders through your service, and prints the ID of each
+    /// accepted one.
+    ///
+    /// Each order needs a new ID, which can begin with `$LIFEBOAT_PREFIX`. The command
+    /// may fail, and `confine` does not apply to it.
+    ///
+    /// `command`: Command for `sh -c`.
+    ///
+    /// `orders`: Number of orders, which the command gets in `$LIFEBOAT_ORDERS` (1 to
+    /// 100000).
+    pub async fn drive_with(&mut self, command: &str, orders: u64, options: DriveOptions) -> Result {
+        self.run_step("drive", options.0.text("command", command).number("orders", orders)).await
+    }
+
     /// Wait until your clients have acknowledged all messages of their consumers.
     ///
     /// The step fails if the workers stall. With `delivery` in `[expect]`, the step
@@ -121,6 +177,28 @@ impl RunningDrill {
     /// then returns, and the result names the cause.
     pub async fn wait_consumed_with(&mut self, options: WaitConsumedOptions) -> Result {
         self.run_step("wait_consumed", options.0).await
+    }
+
+    /// Run a command that prints a line with the ID for each piece of work that your
+    /// service has done.
+    ///
+    /// Only the IDs of `send` and `drive` count, so the list can have older work.
+    /// `confine` does not apply to the command.
+    ///
+    /// `command`: Command for `sh -c`, such as a query.
+    pub async fn report_work(&mut self, command: &str) -> Result {
+        self.run_step("report_work", Fields::default().text("command", command)).await
+    }
+
+    /// Run a command that prints a line with the ID for each piece of work that your
+    /// service has done.
+    ///
+    /// Only the IDs of `send` and `drive` count, so the list can have older work.
+    /// `confine` does not apply to the command.
+    ///
+    /// `command`: Command for `sh -c`, such as a query.
+    pub async fn report_work_with(&mut self, command: &str, options: ReportWorkOptions) -> Result {
+        self.run_step("report_work", options.0.text("command", command)).await
     }
 
     /// Drop the next message of a kind between your clients and the servers.
@@ -185,14 +263,34 @@ impl RunningDrill {
 
     /// Let a standard fault hit the next messages of your clients.
     ///
-    /// The step returns at once. Broken servers recover in the background, and
-    /// `end_fault` waits for that.
+    /// The step does not wait for the messages. Servers and services recover in the
+    /// background, and `end_fault` waits for that.
     ///
     /// `fault`: The fault. One of "lost-publish", "lost-acknowledgement",
     /// "lost-delivery", "lost-worker-acknowledgement", "delay", "disconnect",
-    /// "killed-leader", "rolling-restart", "full-restart", "lost-disk".
+    /// "killed-leader", "rolling-restart", "full-restart", "lost-disk",
+    /// "crash-after-delivery", "crash-before-call", "crash-after-call",
+    /// "crash-after-publish", "crash-before-acknowledgement",
+    /// "crash-after-acknowledgement", "deployment", "backlog", "slow-job",
+    /// "failed-work", "poison-message", "outage", "deleted-consumer".
     pub async fn begin_fault(&mut self, fault: &str) -> Result {
         self.run_step("begin_fault", Fields::default().text("fault", fault)).await
+    }
+
+    /// Let a standard fault hit the next messages of your clients.
+    ///
+    /// The step does not wait for the messages. Servers and services recover in the
+    /// background, and `end_fault` waits for that.
+    ///
+    /// `fault`: The fault. One of "lost-publish", "lost-acknowledgement",
+    /// "lost-delivery", "lost-worker-acknowledgement", "delay", "disconnect",
+    /// "killed-leader", "rolling-restart", "full-restart", "lost-disk",
+    /// "crash-after-delivery", "crash-before-call", "crash-after-call",
+    /// "crash-after-publish", "crash-before-acknowledgement",
+    /// "crash-after-acknowledgement", "deployment", "backlog", "slow-job",
+    /// "failed-work", "poison-message", "outage", "deleted-consumer".
+    pub async fn begin_fault_with(&mut self, fault: &str, options: BeginFaultOptions) -> Result {
+        self.run_step("begin_fault", options.0.text("fault", fault)).await
     }
 
     /// Wait until the fault of `begin_fault` has hit, and the cluster has recovered.
@@ -1660,6 +1758,40 @@ impl WaitAppOptions {
     }
 }
 
+/// The options of [`RunningDrill::send_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct SendOptions(Fields);
+
+impl SendOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Pause after each order [default: none].
+    pub fn every(self, every: Duration) -> Self {
+        Self(self.0.duration("every", every))
+    }
+}
+
+/// The options of [`RunningDrill::drive_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct DriveOptions(Fields);
+
+impl DriveOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Time limit [default: 60s].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
 /// The options of [`RunningDrill::wait_consumed_with`].
 #[derive(Debug, Clone, Default)]
 #[must_use]
@@ -1678,6 +1810,28 @@ impl WaitConsumedOptions {
     }
 
     /// Time limit for workers that make progress [default: 5m].
+    pub fn within(self, within: Duration) -> Self {
+        Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::report_work_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct ReportWorkOptions(Fields);
+
+impl ReportWorkOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Consumer of this work, if the service has several [default: all].
+    pub fn consumer(self, consumer: &str) -> Self {
+        Self(self.0.text("consumer", consumer))
+    }
+
+    /// Time limit [default: 60s].
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }
@@ -1760,6 +1914,35 @@ impl DisconnectClientsOptions {
     }
 
     /// How long new connections get no response [default: no time].
+    pub fn duration(self, duration: Duration) -> Self {
+        Self(self.0.duration("for", duration))
+    }
+}
+
+/// The options of [`RunningDrill::begin_fault_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct BeginFaultOptions(Fields);
+
+impl BeginFaultOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Application that crashes, or whose work is slow or fails [default: the first
+    /// one].
+    pub fn app(self, app: &str) -> Self {
+        Self(self.0.text("app", app))
+    }
+
+    /// Which call to a dependency the fault hits, counted from the next delivery (1 to
+    /// 1000) [default: 1].
+    pub fn call(self, call: u64) -> Self {
+        Self(self.0.number("call", call))
+    }
+
+    /// Length of an `outage` [default: 3m].
     pub fn duration(self, duration: Duration) -> Self {
         Self(self.0.duration("for", duration))
     }

@@ -8,7 +8,7 @@ use super::error::{ErrorKind, Result};
 use crate::checker::{AppMetrics, Coverage, DeliveryMetrics, Details, Finding, Metrics, RunRecord};
 use crate::model::{TestResult, quote_path};
 use crate::restore_test::RestoreTest as Record;
-use crate::summary::{restore_test_text, runs_text};
+use crate::summary::{restore_test_text, runs_text, service_failure};
 
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
@@ -110,6 +110,9 @@ impl DrillResult {
     pub fn ensure_passed(&self) -> Result {
         if self.0.is_as_expected() {
             return Ok(());
+        }
+        if let Some(text) = service_failure(&self.0, &self.1) {
+            return Err(ErrorKind::of_unexpected(self.result()).error(text));
         }
         let (file, seed) = (quote_path(&self.scenario()), self.seed());
         let version = self.server_version();

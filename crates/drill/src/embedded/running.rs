@@ -176,7 +176,7 @@ impl RunningDrill {
     /// Like [`Self::step`]. Returns the names of the nodes that the step has selected or added.
     #[doc(hidden)]
     pub async fn step_with_nodes(&mut self, step: &str) -> Result<Vec<String>> {
-        let StepEnd { result, nodes } = self.send(step).await?;
+        let StepEnd { result, nodes } = self.send_step(step).await?;
         let kind =
             TypedStep::parse(step).map_or_else(|_| step.to_owned(), |one| one.name().to_owned());
         self.not_run.remove(&kind);
@@ -236,7 +236,7 @@ impl RunningDrill {
     /// If the drill could not run. A drill that fails is no error: see [`DrillResult::ensure_passed`].
     pub async fn finish(mut self) -> Result<DrillResult> {
         while let Some(step) = self.planned.pop_front() {
-            match self.send(&step).await?.result {
+            match self.send_step(&step).await?.result {
                 StepResult::Done => {}
                 StepResult::Failed { .. } | StepResult::NotRun { .. } => break,
                 // The history of a lab would not show it.
@@ -263,7 +263,7 @@ impl RunningDrill {
         format!("test-{kind}-{}", self.names)
     }
 
-    async fn send(&self, step: &str) -> Result<StepEnd> {
+    async fn send_step(&self, step: &str) -> Result<StepEnd> {
         let text = step.to_owned();
         let result = self.request(|response| LabCommand::Step { text, response });
         result.await?.map_err(ErrorKind::Invalid.wrap())

@@ -4,11 +4,10 @@ use super::error::{ErrorKind, Result};
 use super::running::RunningDrill;
 use super::step_fields::Fields;
 use crate::drill::LabCommand;
-use crate::history::ServiceFact;
+use crate::environment::Report;
 use crate::spec::Fault;
-use lifeboat_archive::model::Digest;
 
-/// An item is the exact payload or the `Nats-Msg-Id` of a message. Repeated calls add items.
+/// An item is the exact payload of a message, or an ID that its payload or its headers contain. Repeated calls add items.
 impl RunningDrill {
     /// Lets a fault hit the [clients](Self::client) while `work` runs, and waits until the cluster has recovered. The drill
     /// is inconclusive if the fault meets no traffic.
@@ -31,10 +30,7 @@ impl RunningDrill {
     /// # Errors
     /// If the drill has ended, or has no [`expect_delivery`](crate::DrillBuilder::expect_delivery).
     pub async fn accepted(&mut self, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result {
-        self.report(ServiceFact::Accepted {
-            items: digests(items),
-        })
-        .await
+        self.report(Report::Accepted(to_bytes(items))).await
     }
 
     /// Reports the work that the service has done, with an item for each time.
@@ -42,9 +38,9 @@ impl RunningDrill {
     /// # Errors
     /// As [`Self::accepted`].
     pub async fn processed(&mut self, items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result {
-        self.report(ServiceFact::Processed {
+        self.report(Report::Processed {
             consumer: None,
-            items: digests(items),
+            items: to_bytes(items),
         })
         .await
     }
@@ -58,14 +54,14 @@ impl RunningDrill {
         consumer: &str,
         items: impl IntoIterator<Item = impl AsRef<[u8]>>,
     ) -> Result {
-        self.report(ServiceFact::Processed {
+        self.report(Report::Processed {
             consumer: Some(consumer.to_owned()),
-            items: digests(items),
+            items: to_bytes(items),
         })
         .await
     }
 
-    async fn report(&self, fact: ServiceFact) -> Result {
+    async fn report(&self, report: Report) -> Result {
         let scenario = self
             .lab_state()
             .recorder
@@ -76,14 +72,14 @@ impl RunningDrill {
                 "`accepted` and `processed` would not change the result; set `delivery` in `expect` to `at-least-once` or `exactly-once`",
             ));
         }
-        self.request(|recorded| LabCommand::Report { fact, recorded })
+        self.request(|recorded| LabCommand::Report { report, recorded })
             .await
     }
 }
 
-fn digests(items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<Digest> {
+fn to_bytes(items: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<Vec<u8>> {
     items
         .into_iter()
-        .map(|item| Digest::of(item.as_ref()))
+        .map(|item| item.as_ref().to_vec())
         .collect()
 }

@@ -1,23 +1,22 @@
 //! Starts, moves and stops the applications of a drill.
 
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use lifeboat_wait::{Probe, until};
-use tokio::sync::oneshot;
+use lifeboat_wait::{Probe, pause_for, until};
 
 use super::apps::{App, proxy_login};
-use super::commands::{Launch, RunningCommand};
+use super::commands::Launch;
 use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
-use crate::history::AppEvent;
+use crate::history::{AppEvent, InstanceChange, InstanceEvent};
 use crate::spec::AppSpec;
 
-/// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(10);
-/// The number of lines of the output that explain an exit.
-const LAST_LINES: usize = 3;
+/// The time before an application with `restarts` starts again.
+const RESTART_DELAY: Duration = Duration::from_millis(200);
 
 impl DrillContext<'_> {
     /// Starts all applications, and waits until they have connected.
@@ -42,14 +41,10 @@ impl DrillContext<'_> {
         spec.check_among(self.apps.named().iter().map(|app| &app.spec))?;
         let app = self.bind_app(spec).await?;
         app.record(AppEvent::Started(spec.roles));
-        app.supervise(async |stopped, record| {
-            let _dropped = stopped.await;
-            record(AppEvent::Stopped);
-        });
         Ok(app.urls())
     }
 
-    async fn bind_app(&self, spec: &AppSpec) -> Result<Arc<App>, String> {
+    pub(super) async fn bind_app(&self, spec: &AppSpec) -> Result<Arc<App>, String> {
         let user = self.login_of(spec.user.as_deref())?;
         let (login, authority) = proxy_login(spec, user, self.cluster(), &self.setup.directory)?;
         let authority = authority.map(|pem| self.artifacts.write_authority(&spec.name, &pem));
@@ -65,34 +60,33 @@ impl DrillContext<'_> {
             self.apps.wiring.clone(),
         )
         .await;
-        let app = app.and_then(|app| app.lead_to(&self.cluster().nodes()).map(|()| app));
         let app = Arc::new(app.map_err(|error| error.to_string())?);
+        app.lead_to(&self.cluster().nodes())
+            .map_err(|error| error.to_string())?;
         self.apps.add(Arc::clone(&app));
         Ok(app)
     }
 
     pub(crate) async fn start_app(&self, name: &str) -> Outcome {
         let app = self.apps.get(name)?;
+        let _turn = app.turn.lock().await;
         if app.is_running() {
             return Err(not_run(format!("app {name} is already running")));
         }
-        let (spec, before) = (&app.spec, app.activity(|activity| activity.connections));
-        let authority = app.authority.iter();
-        let paths = Vec::from_iter(authority.map(|path| (String::from("NATS_CA"), path.clone())));
-        let label = format!("app-{name}");
-        let command = self.start_command(&Launch {
-            is_script: false,
-            label: &label,
-            command: &spec.command_spec(),
-            addresses: &self.addresses_of_app(app.urls()),
-            paths: &paths,
-        })?;
-        app.record(AppEvent::Started(spec.roles));
-        app.supervise(|stopped, record| supervise(command, stopped, record));
+        self.start_instance(&app).await
+    }
+
+    /// Starts the command of an application, and waits until it has connected.
+    pub(super) async fn start_instance(&self, app: &Arc<App>) -> Outcome {
+        let (spec, name) = (&app.spec, &app.spec.name);
+        let before = app.activity(|activity| activity.connections);
+        let instance = self.launch_instance(app)?;
         let connected = until(spec.within, || async {
-            match app.activity(|activity| (activity.connections > before, activity.is_running)) {
-                (false, true) => Probe::Pending(String::new()),
-                (has_connected, _) => Probe::Ready(has_connected),
+            let has_connected = app.activity(|activity| activity.connections > before);
+            if has_connected || !app.instances().numbers().contains(&instance) {
+                Probe::Ready(has_connected)
+            } else {
+                Probe::Pending(String::new())
             }
         });
         let problem = match connected.await {
@@ -109,32 +103,95 @@ impl DrillContext<'_> {
         )))
     }
 
+    /// Returns the number of the new instance.
+    fn launch_instance(&self, app: &Arc<App>) -> Outcome<u32> {
+        let spec = &app.spec;
+        let instance = app.instances().announce();
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
+        let port = listener
+            .and_then(|listener| listener.local_addr())
+            .map_err(not_run)?
+            .port();
+        let unique_name = format!(
+            "lifeboat-{:012x}-{instance}",
+            fastrand::Rng::new().u64(..1 << 48)
+        );
+        let mut variables = app.dependency_variables();
+        variables.push((String::from("LIFEBOAT_INSTANCE"), unique_name));
+        variables.push((String::from("LIFEBOAT_PORT"), port.to_string()));
+        let mut paths = Vec::from_iter(
+            variables
+                .into_iter()
+                .map(|(name, value)| (name, PathBuf::from(value))),
+        );
+        paths.extend(
+            app.authority
+                .clone()
+                .map(|path| (String::from("NATS_CA"), path)),
+        );
+        let mut command = self.start_command(&Launch {
+            is_script: false,
+            label: &format!("app-{}", spec.name),
+            command: &spec.command_spec(),
+            addresses: &self.addresses_of_app(app.urls()),
+            paths: &paths,
+        })?;
+        if let Some(kill) = &spec.kill {
+            command
+                .clean_up_with(kill, &self.setup.command_directory)
+                .map_err(not_run)?;
+        }
+        app.record(if app.is_running() {
+            AppEvent::Instance(InstanceEvent {
+                instance,
+                change: InstanceChange::Started,
+            })
+        } else {
+            AppEvent::Started(spec.roles)
+        });
+        let owner = Arc::downgrade(app);
+        app.instances().supervise(command, port, move |reason| {
+            if let Some(app) = owner.upgrade() {
+                record_exit(&app, instance, reason);
+            }
+        });
+        Ok(instance)
+    }
+
+    /// Starts the applications with `restarts` again, until the future is dropped.
+    pub(crate) async fn restart_apps(&self) -> ! {
+        if !self.setup.apps.iter().any(|app| app.restarts) {
+            std::future::pending::<()>().await;
+        }
+        loop {
+            pause_for(RESTART_DELAY).await;
+            for app in self.apps.named().iter().filter(|app| app.spec.restarts) {
+                if let Ok(_turn) = app.turn.try_lock()
+                    && app.is_running()
+                    && app.instances().numbers().is_empty()
+                    && let Err(error) = self.launch_instance(app)
+                {
+                    app.record(AppEvent::Exited {
+                        reason: error.reason().to_owned(),
+                    });
+                }
+            }
+        }
+    }
+
     /// Makes the addresses of all applications lead to a region of the current cluster, or to all its nodes.
     pub(crate) fn move_apps(&self, region: Option<&String>) -> Outcome {
         self.apps.move_to(&self.nodes_of(region)?)
     }
 }
 
-/// Records how a command ends: when `stopped` resolves, or earlier.
-async fn supervise(
-    mut command: RunningCommand,
-    stopped: oneshot::Receiver<()>,
-    record: impl Fn(AppEvent),
-) {
-    let exit = tokio::select! {
-        biased;
-        exit = command.wait() => exit,
-        _dropped = stopped => {
-            record(AppEvent::Stopped);
-            command.end(GRACE).await;
-            return;
-        }
-    };
-    let status = exit.map_or_else(|error| error.to_string(), |status| status.to_string());
-    let lines = command.end(GRACE).await;
-    let reason = match &lines[lines.len().saturating_sub(LAST_LINES)..] {
-        [] => format!("ended with {status}"),
-        last => format!("ended with {status}; last output: {}", last.join(" | ")),
-    };
-    record(AppEvent::Exited { reason });
+/// The application as a whole has exited unless another instance runs, or will.
+fn record_exit(app: &App, instance: u32, reason: String) {
+    let has_connected = app.activity(|activity| activity.connections > 0);
+    if (app.spec.restarts && has_connected) || !app.instances().numbers().is_empty() {
+        let change = InstanceChange::Exited { reason };
+        app.record(AppEvent::Instance(InstanceEvent { instance, change }));
+    } else {
+        app.record(AppEvent::Exited { reason });
+    }
 }

@@ -104,7 +104,7 @@ impl Artifacts {
     }
 
     /// The output of a command.
-    pub(super) fn command_log(&self, label: &str) -> PathBuf {
+    pub(crate) fn command_log(&self, label: &str) -> PathBuf {
         self.root.join("commands").join(format!("{label}.log"))
     }
 

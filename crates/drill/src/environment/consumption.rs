@@ -23,6 +23,9 @@ const IDLE: Duration = Duration::from_secs(35);
 const REDELIVERY_MARGIN: Duration = Duration::from_secs(10);
 /// Libraries wait five seconds for an acknowledgement. A service can then retry in the background.
 const RETRY_WITHIN_US: u64 = 6_000_000;
+/// The longest pause between two rounds of a relay.
+const RELAY_WITHIN: Duration = Duration::from_secs(10);
+const RELAY_POLL: Duration = Duration::from_millis(200);
 /// The time for a worker to send what it has buffered.
 const QUIET: Duration = Duration::from_millis(50);
 
@@ -68,7 +71,9 @@ impl DrillContext<'_> {
                 };
             }
         }
-        for stream in &self.setup.streams {
+        // The definitions of a service's streams also have the consumers of other services.
+        let has_orders = self.has_orders();
+        for stream in self.setup.streams.iter().filter(|_| !has_orders) {
             let names = stream.external_consumers.iter();
             let existing = names.filter(|name| self.intent.lock().has_consumer(&stream.name, name));
             workers.extend(existing.map(|name| AppConsumer::new(&stream.name, name)));
@@ -82,9 +87,32 @@ impl DrillContext<'_> {
         }
     }
 
+    /// Whether steps place the orders of a service.
+    pub(crate) fn has_orders(&self) -> bool {
+        self.service.lock().orders.have_begun
+    }
+
+    /// Whether a service has stalled or exited. Further orders and faults could only hide that.
+    pub(crate) fn has_service_failed(&self) -> bool {
+        let apps = self.apps.named();
+        let has_stalled = self.service.lock().has_stalled;
+        self.has_orders()
+            && (has_stalled
+                || apps
+                    .iter()
+                    .any(|app| app.activity(|activity| activity.has_exited)))
+    }
+
     /// Gives up after `idle` without progress. With `delivery`, the result then explains why, and otherwise the step fails.
     pub(crate) async fn wait_consumed(&self, idle: Option<Duration>, within: Duration) -> Outcome {
+        if self.has_orders() && self.service.lock().has_stalled {
+            return Ok(());
+        }
+        if idle.is_some() && self.has_orders() {
+            self.service.lock().idle = idle;
+        }
         let started = Instant::now();
+        self.wait_for_unsent_items(within).await;
         let traffic = || {
             self.apps
                 .total(|activity| activity.acknowledged + activity.delivered)
@@ -108,6 +136,10 @@ impl DrillContext<'_> {
             if !stalled.is_empty() {
                 return self.give_up(stalled);
             }
+            wait_at_most(within.saturating_sub(started.elapsed()), || {
+                !self.has_running_repeat()
+            })
+            .await;
             pause_for(QUIET).await;
             if traffic() == before && !self.expects_retry() {
                 break;
@@ -130,6 +162,32 @@ impl DrillContext<'_> {
         self.wait_consumed(None, CONSUMED_WITHIN).await
     }
 
+    /// Waits while the service still sends accepted messages, as the relay of an outbox does.
+    async fn wait_for_unsent_items(&self, within: Duration) {
+        let started = Instant::now();
+        let mut unsent = self.count_unsent_items();
+        let mut sent_at = started;
+        while unsent > self.service.lock().orders.given_up
+            && sent_at.elapsed() < RELAY_WITHIN
+            && started.elapsed() < within
+        {
+            pause_for(RELAY_POLL).await;
+            let remaining = self.count_unsent_items();
+            if remaining < unsent {
+                sent_at = Instant::now();
+            }
+            unsent = remaining;
+        }
+        self.service.lock().orders.given_up = unsent;
+    }
+
+    fn has_running_repeat(&self) -> bool {
+        let now_us = self.recorder.history.now_us();
+        let apps = self.apps.all();
+        apps.iter()
+            .any(|app| app.held_messages(|held| held.has_running_repeat(now_us)))
+    }
+
     fn expects_retry(&self) -> bool {
         let newest = self
             .apps
@@ -147,6 +205,17 @@ impl DrillContext<'_> {
             return Err(not_run(text));
         }
         self.service.lock().has_stalled = true;
+        for (app, consumer) in self
+            .apps
+            .all()
+            .iter()
+            .flat_map(|app| lags.keys().map(move |consumer| (app, consumer)))
+        {
+            if let Some(state) = app.requests(|requests| requests.pulls.state(consumer)) {
+                let consumer = consumer.clone();
+                self.record_service(ServiceFact::LastPull { consumer, state });
+            }
+        }
         let missing = lags
             .into_iter()
             .filter_map(|(consumer, lag)| (lag == Lag::Missing).then_some(consumer));
@@ -174,9 +243,11 @@ impl Round<'_, '_> {
         });
         let lags = Lags::from_iter(join_all(reads).await.into_iter().flatten());
         let idle_for = self.progress.lock().update(&lags);
-        match lags
-            .values()
-            .all(|lag| self.idle.unwrap_or_else(|| lag.patience()) <= idle_for)
+        let idle = self.idle.or(self.context.service.lock().idle);
+        match self.context.has_service_failed()
+            || lags
+                .values()
+                .all(|lag| idle.unwrap_or_else(|| lag.patience()) <= idle_for)
         {
             true => Probe::Ready(lags),
             false => Probe::Pending(describe(&lags)),
@@ -193,7 +264,13 @@ impl Round<'_, '_> {
             connection.consumer(stream, &consumer.name).info().await
         };
         match read.await {
-            Ok(info) => Lag::of(&info, self.last_sequences.lock()[stream]),
+            Ok(info) => {
+                let poisoned = self.context.service.lock().poisoned.clone();
+                let is_poisoned = poisoned.is_some_and(|message| {
+                    message.consumer == *consumer && info.ack_floor.stream < message.sequence
+                });
+                Lag::of(&info, self.last_sequences.lock()[stream], is_poisoned)
+            }
             Err(error) if error.is_consumer_not_found() => Some(Lag::Missing),
             // The checker decides whether its messages are lost.
             Err(error) if error.is_stream_not_found() => None,
@@ -217,8 +294,14 @@ impl Progress {
 }
 
 impl Lag {
-    fn of(info: &ConsumerInfo, last_sequence: u64) -> Option<Self> {
-        let messages = info.num_pending.saturating_add(info.num_ack_pending);
+    /// A poisoned message need not be finished, but the others can wait for all its attempts.
+    fn of(info: &ConsumerInfo, last_sequence: u64, is_poisoned: bool) -> Option<Self> {
+        let unfinished = info.num_ack_pending.saturating_sub(u64::from(is_poisoned));
+        let messages = info.num_pending.saturating_add(unfinished);
+        let attempts = ConsumerRules(&info.config)
+            .limit("max_deliver")
+            .filter(|_| is_poisoned);
+        let attempts = attempts.map_or(1, |attempts| u32::try_from(attempts).unwrap_or(u32::MAX));
         let ack_floor = info.ack_floor.stream;
         let redelivery = ConsumerRules(&info.config)
             .redelivery_delays()
@@ -227,7 +310,7 @@ impl Lag {
         (messages > 0 && ack_floor < last_sequence).then(|| Self::Backlog {
             messages,
             ack_floor,
-            redelivery: redelivery.unwrap_or_default(),
+            redelivery: redelivery.unwrap_or_default().saturating_mul(attempts),
         })
     }
 

@@ -26,6 +26,7 @@ mod locked;
 mod node_selection;
 mod observation;
 mod operation;
+mod orders;
 mod outside_state;
 mod patience;
 mod progress_checker;
@@ -64,6 +65,7 @@ pub(crate) use observation::{
     read_replica_reports, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use operation::Operation;
+pub(crate) use orders::Report;
 pub(crate) use patience::wait_at_most;
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use refusal::provoke_refusal;
@@ -73,7 +75,7 @@ pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, sto
 pub(crate) use servers::Servers;
 pub use servers::find_server;
 pub use settings::DrillSettings;
-pub(crate) use state::NamedBackup;
+pub(crate) use state::{FaultSettings, NamedBackup};
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{create_if_missing, create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};

@@ -27,7 +27,7 @@ pub(crate) struct Candidate {
 pub(crate) trait Judge {
     fn is_active(&self) -> bool;
     fn targets(&self) -> &Targets;
-    fn treat(&mut self, candidate: Candidate) -> Treatment;
+    fn treat(&mut self, candidate: Candidate, message: &Message<'_>) -> Treatment;
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ impl Interceptor {
                     Candidate::of_server(message, judge.targets(), &mut self.unconfirmed)
                 }
             };
-            candidate.map_or(Treatment::Pass, |candidate| judge.treat(candidate))
+            candidate.map_or(Treatment::Pass, |candidate| judge.treat(candidate, message))
         })
     }
 }

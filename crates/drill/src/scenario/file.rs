@@ -47,6 +47,9 @@ pub(super) struct File {
     contexts: BTreeMap<At<String>, ContextEntry>,
     /// Let the scripts of steps write only to the drill's directories, and connect only to its ports: `true`, or exceptions such as `{ write = ["/var/log/backup"], ports = [5432] }` [default: false]
     confine: Option<At<ConfineEntry>>,
+    /// Directory in which the commands of steps and applications run [default: that of the scenario]
+    #[schemars(title = "path")]
+    directory: Option<String>,
     /// The cluster
     #[serde(default)]
     cluster: ClusterTable,
@@ -335,6 +338,10 @@ impl File {
             streams,
             definitions: self.defined.clone(),
             apps,
+            command_directory: match &self.directory {
+                Some(path) => directory.join(path),
+                None => directory.clone(),
+            },
             directory,
         })
     }

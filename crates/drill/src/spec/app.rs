@@ -1,5 +1,6 @@
 //! `[[app]]`: an application that runs during the drill, and whose traffic is recorded.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -8,6 +9,7 @@ use serde::Deserialize;
 use super::at::{At, Result, check_name};
 use super::cluster::AccessSpec;
 use super::command::{CommandSpec, HostTools};
+use super::dependency::Dependency;
 use super::values::Within;
 use crate::history::Roles;
 
@@ -45,6 +47,18 @@ pub(crate) struct AppTable {
     /// Accept any login from every user of this machine, who can then read all streams
     #[serde(default)]
     allow_other_users: bool,
+    /// Port of `$NATS_URL` on 127.0.0.1, for an application with a fixed address [default: a free one]
+    #[schemars(range(min = 1, max = 65535))]
+    port: Option<At<u64>>,
+    /// Databases and other services that faults can slow and fail, such as `{ DATABASE = "127.0.0.1:5432" }`; each variable gets the address of a proxy
+    #[serde(default)]
+    dependencies: BTreeMap<At<String>, At<String>>,
+    /// Shell command that ends an instance which SIGKILL does not reach, such as `docker rm --force $LIFEBOAT_INSTANCE`
+    #[schemars(title = "text")]
+    kill: Option<At<String>>,
+    /// Start it again if it exits, as a supervisor would
+    #[serde(default)]
+    restarts: bool,
 }
 
 /// The TLS of an application's addresses.
@@ -65,6 +79,10 @@ pub struct AppSpec {
     pub(crate) within: Duration,
     pub(crate) tls: Option<AppTls>,
     pub(crate) allows_other_users: bool,
+    pub(crate) port: Option<u16>,
+    pub(crate) dependencies: Vec<Dependency>,
+    pub(crate) kill: Option<String>,
+    pub(crate) restarts: bool,
 }
 
 impl AppSpec {
@@ -84,6 +102,10 @@ impl AppSpec {
             within: *Within::default(),
             tls: None,
             allows_other_users: false,
+            port: None,
+            dependencies: Vec::new(),
+            kill: None,
+            restarts: false,
         }
     }
 
@@ -112,14 +134,30 @@ impl AppSpec {
     }
 }
 
+pub(crate) fn check_command(command: &At<String>, example: &str) -> Result<()> {
+    if command.trim().is_empty() || command.contains('\0') {
+        return Err(command.error(format!("expected a shell command, such as `{example}`")));
+    }
+    Ok(())
+}
+
 impl AppTable {
     pub(crate) fn resolve_all(tables: &[Self], access: &AccessSpec) -> Result<Vec<AppSpec>> {
         let mut apps: Vec<AppSpec> = Vec::new();
         for table in tables {
             let (name, command) = (&table.name, &table.command);
-            if command.trim().is_empty() || command.contains('\0') {
-                return Err(command.error("expected a shell command, such as `python worker.py`"));
+            check_command(command, "python worker.py")?;
+            if let Some(kill) = &table.kill {
+                check_command(kill, "docker rm --force $LIFEBOAT_INSTANCE")?;
             }
+            let port = table
+                .port
+                .as_ref()
+                .map(|port| port.in_range(1..=65535, "as a port"))
+                .transpose()?;
+            let dependencies = table.dependencies.iter().map(|(name, address)| {
+                Dependency::new(name, address).map_err(|error| name.error(error.to_string()))
+            });
             let mut roles = Roles::default();
             (roles.publishes, roles.consumes) = (table.publishes, table.consumes);
             let app = AppSpec {
@@ -130,6 +168,10 @@ impl AppTable {
                 within: *table.within,
                 tls: table.resolve_tls(access)?,
                 allows_other_users: table.allow_other_users,
+                port: port.and_then(|port| port.try_into().ok()),
+                dependencies: dependencies.collect::<Result<_>>()?,
+                kill: table.kill.as_deref().cloned(),
+                restarts: table.restarts,
             };
             app.check_among(apps.iter())
                 .map_err(|text| name.error(text))?;

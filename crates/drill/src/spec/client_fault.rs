@@ -46,9 +46,66 @@ pub enum Fault {
     FullRestart,
     /// The leader of a stream crashes, and returns with an empty disk
     LostDisk,
+    /// The service gets SIGKILL when a message is delivered, and starts again
+    CrashAfterDelivery,
+    /// The same when it calls a dependency, which does not get the call
+    CrashBeforeCall,
+    /// The same when a dependency responds
+    CrashAfterCall,
+    /// The same when a stream acknowledges a message of the service
+    CrashAfterPublish,
+    /// The same when the service acknowledges a message; the acknowledgement does not arrive
+    CrashBeforeAcknowledgement,
+    /// The same, but the acknowledgement arrives
+    CrashAfterAcknowledgement,
+    /// A second instance starts, and the first one gets SIGTERM while it works
+    Deployment,
+    /// The dependencies are slow, so that messages wait for longer than `ack_wait`
+    Backlog,
+    /// A second instance starts, and one call to a dependency outlasts `ack_wait`
+    SlowJob,
+    /// The calls to the dependencies fail for one message, once
+    FailedWork,
+    /// The calls to the dependencies always fail for one message
+    PoisonMessage,
+    /// The servers refuse connections for three minutes
+    Outage,
+    /// The durable consumers of the service are deleted
+    DeletedConsumer,
 }
 
-/// All standard faults, for [`RunningDrill::during`](crate::RunningDrill::during).
+impl Fault {
+    /// Whether it acts through the `dependencies` of an application.
+    #[doc(hidden)]
+    pub fn needs_dependency(self) -> bool {
+        matches!(
+            self,
+            Self::CrashBeforeCall
+                | Self::CrashAfterCall
+                | Self::SlowJob
+                | Self::FailedWork
+                | Self::PoisonMessage
+        )
+    }
+}
+
+/// The faults of a service that the drill starts as an `[[app]]`. [`Fault::Outage`] and [`Fault::DeletedConsumer`] are in neither
+/// list.
+pub const SERVICE_FAULTS: &[Fault] = &[
+    Fault::CrashAfterDelivery,
+    Fault::CrashBeforeCall,
+    Fault::CrashAfterCall,
+    Fault::CrashAfterPublish,
+    Fault::CrashBeforeAcknowledgement,
+    Fault::CrashAfterAcknowledgement,
+    Fault::Deployment,
+    Fault::Backlog,
+    Fault::SlowJob,
+    Fault::FailedWork,
+    Fault::PoisonMessage,
+];
+
+/// The faults of the network and the servers, for [`RunningDrill::during`](crate::RunningDrill::during).
 pub const FAULTS: &[Fault] = &[
     Fault::LostPublish,
     Fault::LostAcknowledgement,

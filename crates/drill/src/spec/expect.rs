@@ -28,6 +28,8 @@ pub(crate) struct ExpectTable {
     pub(crate) lost: At<LossScope>,
     /// How often the applications have to store and process each message that they send [default: only counted]
     pub(crate) delivery: Option<DeliveryGuarantee>,
+    /// Whether the reported work on each subject has to be in the order of its stream; it needs `delivery` [default: false]
+    ordered: Option<At<bool>>,
     /// Number of replicas of every stream at the end [default: as configured]
     #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
     pub(crate) replicas: Option<At<u64>>,
@@ -172,6 +174,7 @@ pub struct Expectations {
     pub write_outage: Option<Duration>,
     pub(crate) max_destroyed: Option<u64>,
     delivery: Option<DeliveryGuarantee>,
+    is_ordered: bool,
     allows_repeats: bool,
     pub(crate) allows_unhealthy: bool,
     /// Set if everything has to be checked but these streams.
@@ -212,6 +215,9 @@ impl ExpectTable {
             Some(count) => count.in_range(0..=MAX_MIN_ACKNOWLEDGED, "messages")?,
             None => MIN_ACKNOWLEDGED,
         };
+        if let (Some(ordered), None) = (&self.ordered, self.delivery) {
+            return Err(ordered.error("`ordered` needs `delivery`"));
+        }
         self.known.iter().try_for_each(KnownFailureTable::check)?;
         Ok(Expectations {
             lost,
@@ -219,6 +225,7 @@ impl ExpectTable {
             write_outage: self.write_outage.map(|time| *time),
             max_destroyed: self.max_destroyed,
             delivery: self.delivery,
+            is_ordered: self.ordered.as_deref() == Some(&true),
             allows_repeats: self.repeats == Repeats::Any
                 || self.delivery == Some(DeliveryGuarantee::AtLeastOnce),
             allows_unhealthy: self.healthy == Some(false),
@@ -243,6 +250,8 @@ impl Expectations {
         let facts = [
             self.delivery
                 .map(|guarantee| AccountFact::Service(ServiceFact::Expected(guarantee))),
+            self.is_ordered
+                .then_some(AccountFact::Service(ServiceFact::OrderExpected)),
             (self.min_acknowledged == 0).then_some(AccountFact::Service(ServiceFact::IdleAllowed)),
             (self.max_destroyed).map(|messages| AccountFact::MaxDestroyed { messages }),
             self.allows_repeats.then_some(AccountFact::RepeatsAllowed),

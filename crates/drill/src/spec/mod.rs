@@ -11,11 +11,13 @@ mod config_file;
 mod confinement;
 mod contexts;
 mod definitions;
+mod dependency;
 mod diagnostic;
 mod existing_stream;
 mod expect;
 mod message_form;
 mod node_selector;
+mod order_template;
 mod release;
 mod scope;
 mod stream;
@@ -25,19 +27,21 @@ mod values;
 mod workers;
 mod workload;
 
-pub(crate) use app::{AppSpec, AppTable};
+pub(crate) use app::{AppSpec, AppTable, check_command};
 pub(crate) use at::{At, Result, SpecError};
 pub(crate) use client_fault::MessageKind;
-pub use client_fault::{FAULTS, Fault};
+pub use client_fault::{FAULTS, Fault, SERVICE_FAULTS};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
 pub use command::{CommandSpec, HostTools};
+pub use order_template::OrderTemplate;
 pub use stream::StreamSpec;
 pub use workload::PublishMode;
 
 pub(crate) use confinement::{ConfineEntry, Confinement, Exceptions};
 pub(crate) use contexts::{ContextEntry, ContextTable, ContextTarget, resolve_contexts};
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
+pub use dependency::Dependency;
 pub use diagnostic::Diagnostic;
 pub(crate) use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
@@ -81,6 +85,8 @@ pub struct Setup {
     pub apps: Vec<AppSpec>,
     /// The directory of the scenario file. Its paths and commands start there.
     pub directory: PathBuf,
+    /// Where commands run, which is that directory unless the scenario names another one.
+    pub(crate) command_directory: PathBuf,
     /// The contexts of commands, by name.
     pub contexts: BTreeMap<String, ContextTarget>,
     /// The same contexts, with all their settings.
@@ -100,6 +106,13 @@ impl Setup {
             .clusters()
             .find_map(|cluster| cluster.binaries.get(version))?;
         Some(self.directory.join(path))
+    }
+
+    /// Returns the application with a name, or else the first one.
+    pub(crate) fn service(&self, name: Option<&str>) -> Option<&AppSpec> {
+        self.apps
+            .iter()
+            .find(|app| name.is_none_or(|name| app.name == name))
     }
 
     pub fn clusters(&self) -> impl Iterator<Item = &ClusterSpec> {

@@ -6,6 +6,7 @@ use crate::spec::Time;
 
 /// A service can start its worker in the background, and a library takes its time to replace an ordered consumer.
 const WORKER_WITHIN: std::time::Duration = std::time::Duration::from_secs(20);
+const DELIVERY_WITHIN: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// Wait until your clients have acknowledged all messages of their consumers
 ///
@@ -33,7 +34,12 @@ impl Action for WaitConsumed {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        if !wait_at_most(WORKER_WITHIN, || !context.workers().is_empty()).await {
+        let has_worker = || !context.workers().is_empty();
+        if context.has_orders() {
+            // The checker finds the orders that need a worker.
+            let is_active = || context.apps.total(|activity| activity.delivered) > 0;
+            wait_at_most(DELIVERY_WITHIN, || has_worker() || is_active()).await;
+        } else if !wait_at_most(WORKER_WITHIN, has_worker).await {
             return Err(not_run(
                 "no recorded client uses a consumer; start your worker at the address of the drill, or remove this step",
             ));

@@ -1,17 +1,53 @@
 //! Describes in words what has become of the messages of all applications.
 
 use crate::checker::{DeliveryMetrics, Details, RunRecord};
+use crate::model::TestResult;
+
+/// The findings that follow the story of a message.
+const MAX_FINDINGS: usize = 3;
 
 pub(super) fn paragraph(run: &RunRecord) -> Option<String> {
     let delivery = Details::read(&run.artifacts).delivery?;
     let answers = delivery_answers(&delivery).into_iter();
-    let lines = Vec::from_iter(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
+    let mut lines = Vec::from_iter(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
+    if let Some(story) = delivery
+        .story
+        .as_ref()
+        .filter(|story| !story.moments.is_empty())
+    {
+        lines.push(String::from("  one of these messages:"));
+        lines.extend(story.lines().iter().map(|line| format!("    {line}")));
+    }
     Some(format!(
         "{} on {}: delivery\n{}",
         run.scenario,
         run.versions(),
         lines.join("\n")
     ))
+}
+
+/// Describes the failed test of a service. Its first line stands alone, because test runners repeat it in their summary.
+pub(crate) fn service_failure(run: &RunRecord, details: &Details) -> Option<String> {
+    let story = details.delivery.as_ref()?.story.as_ref()?;
+    let mut findings = Vec::from_iter(
+        run.report
+            .findings
+            .iter()
+            .filter(|finding| finding.result == TestResult::Fail),
+    );
+    let told = findings
+        .iter()
+        .position(|finding| finding.kind == story.kind)?;
+    let mut lines = vec![findings.remove(told).text.clone()];
+    lines.extend(story.lines().iter().map(|line| format!("  {line}")));
+    lines.extend(
+        findings
+            .iter()
+            .take(MAX_FINDINGS)
+            .map(|finding| format!("also: {}", finding.text)),
+    );
+    lines.push(format!("artifacts: {}", run.artifacts.display()));
+    Some(lines.join("\n"))
 }
 
 /// Returns the topics of a report with their answers.

@@ -9,6 +9,7 @@ mod runs;
 pub use apps::app_answers;
 pub use coverage::unchecked;
 pub use delivery::delivery_answers;
+pub(crate) use delivery::service_failure;
 pub use restore_test::{
     recovery_time, remarks, restore_test_headline, restore_test_table, restore_test_text,
 };

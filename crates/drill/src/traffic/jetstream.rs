@@ -52,6 +52,8 @@ impl AckSubject {
             consumer: self.consumer,
             sequence: self.sequence,
             is_final: ![b"-NAK", b"+WPI"].into_iter().any(starts_with),
+            is_progress: starts_with(b"+WPI"),
+            attempt: Some(self.attempt),
         }
     }
 
@@ -67,7 +69,22 @@ impl AckSubject {
             time_ns: self.time_ns,
             subject: text(message.subject),
             payload: (!is_omitted).then(|| Digest::of(message.payload)),
+            instance: None,
         }
+    }
+
+    /// Returns the subject of a delivery again. Servers ignore its last token.
+    pub(crate) fn of(delivery: &AppDelivery) -> Option<String> {
+        let AppDelivery {
+            consumer: AppConsumer { stream, name },
+            attempt,
+            sequence,
+            ..
+        } = delivery;
+        let (number, time) = (delivery.number?, delivery.time_ns?);
+        Some(format!(
+            "$JS.ACK.{stream}.{name}.{attempt}.{sequence}.{number}.{time}.0"
+        ))
     }
 }
 

@@ -2,12 +2,17 @@
 //!
 //! Only the response shows that a request was a publish. It is therefore recorded then, with the time at which it was sent.
 
+mod contents;
 pub(crate) mod frames;
+mod ids;
 pub(crate) mod jetstream;
 mod publishes;
+mod pulls;
 mod requests;
 mod session;
 
+pub(crate) use contents::{Content, Contents};
+pub(crate) use ids::{IdSearch, words_of};
 pub(crate) use requests::Requests;
 pub(crate) use session::Session;
 

@@ -4,9 +4,11 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
+use super::contents::Contents;
 use super::frames::{FrameError, Message};
 use super::jetstream::{Purpose, Response, configured_stream, found_consumer, resumption};
 use super::publishes::{Batches, Publish, Sink};
+use super::pulls::Pulls;
 use crate::history::{
     AppConsumer, AppEvent, AppPublish, AppRemoval, AppReset, NO_RESPONDERS, PublishOutcome,
 };
@@ -26,6 +28,9 @@ pub(crate) struct Requests {
     answered: VecDeque<Box<[u8]>>,
     bytes: usize,
     batches: Batches,
+    pub(crate) pulls: Pulls,
+    /// Not set unless the drill checks the work of a service.
+    pub(crate) contents: Option<Contents>,
 }
 
 #[derive(Debug)]
@@ -35,6 +40,8 @@ struct Request {
     is_answered: bool,
     /// Whether another publish waits for a response on the same subject.
     is_ambiguous: bool,
+    /// Whether the application itself has sent a response, which can quote an acknowledgement.
+    has_own_response: bool,
     kind: Kind,
 }
 
@@ -69,6 +76,13 @@ impl Requests {
             if self.bytes + self.batches.bytes > MAX_BYTES / 2 {
                 return Err("too many requests wait for a response");
             }
+        }
+        self.pulls.send(message);
+        if let Some(contents) = &mut self.contents {
+            contents.add(message, false);
+        }
+        if let Some(request) = self.waiting.get_mut(message.subject) {
+            request.has_own_response = true;
         }
         let (kind, texts) = match Purpose::of(now_us, message) {
             Purpose::Publish => match self.batches.add(now_us, message, sink) {
@@ -106,6 +120,7 @@ impl Requests {
             bytes: size_of::<Request>() + message.reply.map_or(0, <[u8]>::len) + texts,
             is_answered: false,
             is_ambiguous: false,
+            has_own_response: false,
             kind,
         };
         let Some(reply) = message.reply else {
@@ -129,6 +144,7 @@ impl Requests {
         message: &Message<'_>,
         sink: Sink<'_>,
     ) -> Result<(), FrameError> {
+        self.pulls.receive(message);
         let Some(mut request) = self.take(message.subject) else {
             return Ok(());
         };
@@ -161,7 +177,8 @@ impl Requests {
                 ),
             },
             Kind::Publish(messages) => {
-                let response = response();
+                let is_own = std::mem::take(&mut request.has_own_response);
+                let response = response().filter(|_| !is_own);
                 let is_duplicate = response.as_ref().is_some_and(|one| one.duplicate);
                 let reason = is_refused.then(|| String::from(NO_RESPONDERS));
                 let refusal = reason.map(|reason| PublishOutcome::Rejected { reason });

@@ -78,7 +78,12 @@ impl Session {
         }
         let state = &mut self.state;
         let read = self.from_server.read(bytes, |frame, _| match frame {
-            Frame::Info(json) => state.greet(json),
+            Frame::Info(json) => {
+                if !state.is_accepted {
+                    all.pulls.reconnect();
+                }
+                state.greet(json)
+            }
             Frame::Confirmation => {
                 state.accept(sink);
                 Ok(())
@@ -86,7 +91,12 @@ impl Session {
             Frame::Message(message) => {
                 state.accept(sink);
                 match message.reply.and_then(|one| one.strip_prefix(ACK_PREFIX)) {
-                    Some(subject) => state.deliver(subject, &message, sink),
+                    Some(subject) => {
+                        if let Some(contents) = &mut all.contents {
+                            contents.add(&message, true);
+                        }
+                        state.deliver(subject, &message, sink)
+                    }
                     None => all.receive(&message, sink),
                 }
             }

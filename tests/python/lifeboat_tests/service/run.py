@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -20,6 +21,7 @@ from lifeboat_tests.paths import ROOT, find_lifeboat
 from lifeboat_tests.service.mistakes import MISTAKES, Mistake
 
 RUN_SECONDS = 300
+FAILURE = re.compile(r" fail: |DrillFailed: |also: |_test\.go:\d+: |drill\.go:\d+: ")
 # A stalled worker would otherwise take 35 s of each run.
 PYTHON_IDLE = {"wait_consumed()": "wait_consumed(idle=6)"}
 GO_IDLE = {"WaitConsumed()": "WaitConsumed(lifeboat.WaitConsumedOptions{Idle: 6e9})"}
@@ -38,7 +40,8 @@ class Case:
     def is_expected(self, run: subprocess.CompletedProcess[str]) -> bool:
         if self.mistake is None:
             return run.returncode == 0 and "no tests to run" not in run.stdout
-        failures = [line for line in run.stdout.splitlines() if " fail: " in line]
+        lines = run.stdout.splitlines()
+        failures = [line for line in lines if FAILURE.search(line)]
         is_named = any(self.mistake.cause in line for line in failures)
         return run.returncode == 1 and is_named
 

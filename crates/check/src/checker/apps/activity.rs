@@ -109,6 +109,11 @@ impl Activity {
         open.map(|(name, _)| name.clone()).collect()
     }
 
+    /// Whether it has created, looked up or read any consumer.
+    pub fn knows_consumers(&self) -> bool {
+        !self.consumers.is_empty()
+    }
+
     pub fn has_acknowledged(&self, consumer: &AppConsumer) -> bool {
         self.consumers
             .get(consumer)
@@ -173,6 +178,9 @@ impl Activity {
             | AppEvent::AckFloor(..)
             | AppEvent::Removed(_)
             | AppEvent::Denied(_)
+            | AppEvent::Instance(_)
+            | AppEvent::Called(_)
+            | AppEvent::CallsCounted(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
         }

@@ -11,14 +11,17 @@ pub(crate) use resumption::{AppCheck, last_disruption};
 
 use super::draft::{Draft, Part, Subject};
 use super::state::Model;
-use crate::history::AppEvent;
+use crate::history::{AppEvent, DRIVER, InstanceChange, InstanceEvent, SENDER};
 use crate::model::FindingKind;
 
 pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<AppMetrics> {
     let apps = AppCheck::all(model.index).map(|app| {
         let out = &mut report.about(Part::App(app.name.to_owned()));
         check_permissions(&app, out);
-        app.check(out);
+        check_restarts(&app, out);
+        if ![SENDER, DRIVER].contains(&app.name) || model.index.apps.has_gaps {
+            app.check(out);
+        }
         let metrics = AppMetrics::of(&app, model);
         report.metrics.acknowledged += metrics.acknowledged;
         report.metrics.rejected += metrics.rejected;
@@ -35,6 +38,22 @@ fn check_permissions(app: &AppCheck<'_>, out: &mut Subject<'_>) {
             return out.mention(
                 FindingKind::OutOfScope,
                 &format!("its user may not {denial}"),
+            );
+        }
+    }
+}
+
+/// An exit loses nothing by itself if another instance takes over.
+fn check_restarts(app: &AppCheck<'_>, out: &mut Subject<'_>) {
+    for (_, event) in app.events {
+        if let AppEvent::Instance(InstanceEvent {
+            instance,
+            change: InstanceChange::Exited { reason },
+        }) = event
+        {
+            return out.mention(
+                FindingKind::AppExited,
+                &format!("instance {instance} {reason}"),
             );
         }
     }

@@ -42,7 +42,14 @@ pub(super) fn check(index: &HistoryIndex<'_>, report: &mut Draft) {
             Lookup::Missing | Lookup::Unknown { .. } => {}
         }
     }
-    mention_undeclared(index.undeclared, report);
+    // A service under test is meant to create its streams.
+    let is_of_service = |name: &String| {
+        let stream = index.streams.get(name.as_str());
+        index.service.expected.is_some() && stream.is_some_and(|stream| stream.app_config.is_some())
+    };
+    let mut undeclared = index.undeclared.to_vec();
+    undeclared.retain(|name| !is_of_service(name));
+    mention_undeclared(&undeclared, report);
 }
 
 fn check_stream(

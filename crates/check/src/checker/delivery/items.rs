@@ -18,6 +18,18 @@ impl Items {
         Self(counts)
     }
 
+    pub(super) fn retain(&mut self, keep: impl Fn(&Digest) -> bool) {
+        self.0.retain(|item, _| keep(item));
+    }
+
+    pub(super) fn count(&self, item: &Digest) -> usize {
+        self.0.get(item).copied().unwrap_or(0)
+    }
+
+    pub(super) fn distinct(&self) -> impl Iterator<Item = &Digest> {
+        self.0.keys()
+    }
+
     pub(super) fn contains(&self, journey: &Journey<'_>) -> bool {
         journey.names().iter().any(|name| self.0.contains_key(name))
     }

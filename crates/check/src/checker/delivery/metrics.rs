@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Harm, Problems};
 use super::service::Service;
+use super::story::MessageStory;
 use crate::history::DeliveryGuarantee;
 
 /// What has become of the messages of all applications, apart from those in buckets. A message that waits for two workers counts twice.
@@ -34,6 +35,14 @@ pub struct DeliveryMetrics {
     pub processed_again: Option<u64>,
     /// Messages and reported items that could not be followed.
     pub unknown: u64,
+    /// Orders that the steps `send` and `drive` have placed.
+    pub orders: u64,
+    /// Why standard faults met no traffic.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missed_faults: Vec<String>,
+    /// The first failure, with the events of one message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub story: Option<MessageStory>,
 }
 
 impl DeliveryMetrics {
@@ -49,8 +58,22 @@ impl DeliveryMetrics {
                     .count() as u64;
             }
         }
+        let index = &service.index.service;
+        let not_processed = problems.count(Harm::NotProcessed) + problems.count(Harm::NeverDone);
+        let failures = problems
+            .list
+            .iter()
+            .filter_map(|problem| Some((problem.harm.failure(index.expected?)?, problem)));
+        // A lost order matters more than a repeated one, and the cause of a repeat more than its effect.
+        let worst = failures.min_by_key(|(kind, problem)| {
+            (
+                !problem.harm.is_omission(),
+                problem.harm != Harm::Overdue,
+                *kind,
+            )
+        });
         Self {
-            expected: service.index.service.expected,
+            expected: index.expected,
             sent: service
                 .journeys()
                 .chain(&service.strays)
@@ -62,9 +85,21 @@ impl DeliveryMetrics {
             given_up: problems.count(Harm::GivenUp),
             waiting: problems.count(Harm::Waiting),
             delivered_again,
-            not_processed: has_report.then(|| problems.count(Harm::NotProcessed)),
+            not_processed: (has_report || not_processed > 0).then_some(not_processed),
             processed_again: has_report.then(|| problems.count(Harm::ProcessedAgain)),
             unknown: problems.count(Harm::Unknown) + problems.count(Harm::PossibleRepeat),
+            orders: index
+                .accepted
+                .iter()
+                .flatten()
+                .filter(|_| index.has_orders)
+                .count() as u64,
+            missed_faults: index
+                .missed_faults
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            story: worst.map(|(kind, problem)| MessageStory::of(service, problem, kind)),
         }
     }
 }

@@ -1,17 +1,23 @@
 //! Counts what has become of the messages of a service. With `delivery` in `[expect]`, those counts decide the result.
 //!
-//! `service` reads the model, `publishers`, `workers` and `reports` find the problems, and `wording` describes them.
+//! `service` and `timeline` read the model, and `wording` and `story` describe the problems that the other modules find.
 
+mod buckets;
 mod items;
 mod metrics;
+mod orders;
 mod problem;
 mod publishers;
 mod reports;
+mod sequence;
 mod service;
+mod story;
+mod timeline;
 mod wording;
 mod workers;
 
 pub use metrics::DeliveryMetrics;
+pub use story::{MessageStory, Moment, Party};
 
 use super::draft::Draft;
 use super::state::Model;
@@ -32,8 +38,21 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
     publishers::check(&service, &mut problems);
     workers::check(&service, &mut problems);
     reports::check(&service, &mut problems);
+    orders::check(&service, &mut problems);
+    buckets::check(&service, &mut problems);
+    if index.service.expects_order {
+        sequence::check(&service, &mut problems);
+    }
     if let Some(expected) = index.service.expected {
-        if service.journeys().next().is_none() {
+        let has_report = !index.service.processed.is_empty();
+        if index.service.expects_order && !has_report {
+            report
+                .drill()
+                .not_checked("`ordered` was not checked, because the work was not reported");
+        }
+        if service.journeys().next().is_none()
+            && !(service.uses_buckets && (has_report || index.service.has_orders))
+        {
             report.drill().not_checked("`delivery` was not checked, because no recorded client used a stream other than a bucket");
         }
         if index.service.stall.is_some() && problems.count(Harm::Waiting) == 0 {

@@ -1,7 +1,13 @@
 //! What has gone wrong with the messages of a service, and which mistake the recording shows.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use crate::checker::draft::Part;
-use crate::checker::state::Journey;
+use crate::checker::index::Attempt;
+use crate::checker::state::{Journey, Sending};
+use crate::history::{DeliveryGuarantee, PullState};
+use crate::model::FindingKind;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Harm {
@@ -10,7 +16,13 @@ pub(super) enum Harm {
     GivenUp,
     Waiting,
     NotProcessed,
+    /// The work of an accepted order is missing, and no acknowledgement shows who had the order.
+    NeverDone,
     ProcessedAgain,
+    /// The message was processed after a later one of its subject.
+    Overtaken,
+    /// The message waited so long in a backlog that it was delivered again while a worker still had it.
+    Overdue,
     /// A consumer has lost its position, and delivered the message again.
     Replayed,
     /// The message was never stored, and the service has reported that to its caller.
@@ -20,6 +32,33 @@ pub(super) enum Harm {
     /// The message is either a repeat, or another one with the same content.
     PossibleRepeat,
     Unknown,
+}
+
+impl Harm {
+    /// The kind of its finding, if it fails a drill.
+    pub(super) fn failure(self, expected: DeliveryGuarantee) -> Option<FindingKind> {
+        let forbids_repeats = expected != DeliveryGuarantee::AtLeastOnce;
+        match self {
+            Self::StoredAgain => forbids_repeats.then_some(FindingKind::Duplicated),
+            Self::ProcessedAgain | Self::Replayed => {
+                forbids_repeats.then_some(FindingKind::Redelivered)
+            }
+            Self::Overdue => Some(FindingKind::Redelivered),
+            Self::Overtaken => Some(FindingKind::Reordered),
+            Self::NeverStored => Some(FindingKind::AppLost),
+            Self::GivenUp | Self::NotProcessed | Self::NeverDone => Some(FindingKind::Undelivered),
+            Self::Waiting => Some(FindingKind::AppStalled),
+            Self::Refused | Self::Unselected | Self::PossibleRepeat | Self::Unknown => None,
+        }
+    }
+
+    /// Whether it explains why the work of a message is missing.
+    pub(super) fn is_omission(self) -> bool {
+        matches!(
+            self,
+            Self::NeverStored | Self::GivenUp | Self::Waiting | Self::NotProcessed
+        )
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,13 +79,20 @@ pub(super) enum Cause<'a> {
     RetryWithoutId,
     RetryWithNewId,
     ShortDuplicateWindow,
+    ForgottenId,
     ResultWithoutStableId,
+    OrderSentAgain,
     // Workers
     LateConsumer,
     NoFilter,
     NotReconnected,
     NotAcknowledged,
     StoppedFetching,
+    StoppedPulling(PullState),
+    BlockedByPoison,
+    NoWorker,
+    ConsumerDeleted,
+    NotRecreated,
     NotAwaited,
     Terminated,
     MaxDeliver(u64),
@@ -57,12 +103,27 @@ pub(super) enum Cause<'a> {
     ConsumerExpires,
     ConsumerLost,
     AckBeforeWork,
+    CrashAfterAck,
+    TakenForRepeat,
+    AckBeforePublish,
     NotIdempotent,
+    CrashAfterWork,
+    /// With the `ack_wait` of the consumer.
+    SlowJob(Duration),
+    Prefetch(Duration),
+    /// With the first value of the consumer's `backoff`.
+    Backoff(Duration),
+    LateRedelivery,
+    ConcurrentWork,
+    BucketWorkMissing,
+    BucketWorkRepeated,
     RepeatedInReport,
     // Gaps in the evidence
     EqualPayloads,
     Unseen,
     LateWork,
+    NoReport,
+    EmptyReport,
     /// The items of the method with this name match no message.
     UnknownItems(&'static str),
 }
@@ -82,15 +143,39 @@ pub(super) struct Example<'a> {
     pub(super) part: Part,
     pub(super) subject: &'a str,
     pub(super) id: Option<&'a str>,
-    pub(super) sequence: Option<u64>,
+    pub(super) order: Option<&'a str>,
+    pub(super) sequences: BTreeSet<u64>,
+    pub(super) attempts: Vec<Attempt<'a>>,
+}
+
+impl<'a> Example<'a> {
+    fn of(part: &Part, journey: &Journey<'a>) -> Self {
+        let sending = journey.sending.as_ref();
+        Self {
+            part: part.clone(),
+            subject: journey.subject(),
+            id: sending.and_then(|sending| sending.first.id()),
+            order: journey.ids.first().copied(),
+            sequences: journey.entries.iter().map(|entry| entry.sequence).collect(),
+            attempts: sending
+                .into_iter()
+                .flat_map(Sending::attempts)
+                .copied()
+                .collect(),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Problems<'a>(pub(super) Vec<Problem<'a>>);
+pub(super) struct Problems<'a> {
+    pub(super) list: Vec<Problem<'a>>,
+    /// The IDs whose missing work has a cause already.
+    pub(super) omitted: BTreeSet<&'a str>,
+}
 
 impl<'a> Problems<'a> {
     pub(super) fn add(&mut self, part: &Part, journey: &Journey<'a>, harm: Harm, cause: Cause<'a>) {
-        let known = self.0.iter_mut().find(|problem| {
+        let known = self.list.iter_mut().find(|problem| {
             problem.harm == harm
                 && problem.cause == cause
                 && problem
@@ -100,26 +185,21 @@ impl<'a> Problems<'a> {
         });
         match known {
             Some(problem) => problem.messages += 1,
-            None => self.0.push(Problem {
+            None => self.list.push(Problem {
                 harm,
                 cause,
                 messages: 1,
-                example: Some(Example {
-                    part: part.clone(),
-                    subject: journey.subject(),
-                    id: journey
-                        .sending
-                        .as_ref()
-                        .and_then(|sending| sending.first.id()),
-                    sequence: journey.entries.iter().map(|entry| entry.sequence).min(),
-                }),
+                example: Some(Example::of(part, journey)),
             }),
+        }
+        if harm.is_omission() {
+            self.omitted.extend(&journey.ids);
         }
     }
 
     pub(super) fn add_unrecorded(&mut self, messages: usize, harm: Harm, cause: Cause<'a>) {
         if messages > 0 {
-            self.0.push(Problem {
+            self.list.push(Problem {
                 harm,
                 cause,
                 messages: messages as u64,
@@ -129,7 +209,7 @@ impl<'a> Problems<'a> {
     }
 
     pub(super) fn count(&self, harm: Harm) -> u64 {
-        let problems = self.0.iter().filter(|problem| problem.harm == harm);
+        let problems = self.list.iter().filter(|problem| problem.harm == harm);
         problems.map(|problem| problem.messages).sum()
     }
 }

@@ -1,22 +1,25 @@
 //! Finds the messages that were never stored, or stored again.
 
+use std::collections::BTreeSet;
+
 use super::items::Items;
 use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
-use crate::checker::state::{Sending, SendingKind, Storage};
-use crate::history::PublishOutcome;
+use crate::checker::state::{Journey, Sending, SendingKind, Storage};
+use crate::history::{PublishOutcome, SENDER};
+use lifeboat_archive::model::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     let accepted = service.index.service.accepted.as_ref().map(Items::new);
     let is_understood = accepted
         .as_ref()
-        .is_none_or(|items| items.concerns(service.journeys()));
+        .is_none_or(|items| items.concerns(service.journeys().chain(&service.strays)));
     for stream in &service.streams {
         // The streams that only workers publish to have no caller who learns of a failure.
         let accepted_here = accepted
             .clone()
             .filter(|items| !is_understood || items.concerns(&stream.journeys));
-        check_stream(stream, accepted_here, problems);
+        check_stream(service, stream, accepted_here, problems);
     }
     let due = Vec::from_iter(
         service
@@ -33,7 +36,19 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
             },
         );
     }
-    let unmatched = accepted.map_or(0, |items| {
+    if service.has_only_buckets() && !service.index.service.processed.is_empty() {
+        return;
+    }
+    let unmatched = accepted.map_or(0, |mut items| {
+        // Those of them that no journey has are in buckets.
+        items.retain(|item| {
+            service
+                .index
+                .service
+                .ids
+                .get(item)
+                .is_none_or(|id| id.messages.is_empty())
+        });
         items.count_unmatched(service.journeys().chain(&service.strays))
     });
     match is_understood {
@@ -44,6 +59,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
 
 /// Without `accepted`, every message counts as accepted.
 fn check_stream<'a>(
+    service: &Service<'a>,
     stream: &ServiceStream<'a>,
     mut accepted: Option<Items>,
     problems: &mut Problems<'a>,
@@ -52,12 +68,32 @@ fn check_stream<'a>(
     let mut journeys = Vec::from_iter(&stream.journeys);
     // Among equal messages, the stored ones count as the accepted ones.
     journeys.sort_by_key(|journey| journey.entries.is_empty());
+    let stored = journeys
+        .iter()
+        .filter(|journey| !journey.entries.is_empty());
+    let stored_orders =
+        BTreeSet::from_iter(stored.map(|journey| (journey.subject(), &journey.ids)));
     for journey in journeys {
         let Some(sending) = &journey.sending else {
             continue;
         };
-        let is_accepted = accepted.as_mut().is_none_or(|items| items.take(journey));
+        let has_ids = !journey.ids.is_empty();
+        let is_accepted = match &mut accepted {
+            // A retry in a new envelope is another message.
+            _ if has_ids
+                && journey.entries.is_empty()
+                && stored_orders.contains(&(journey.subject(), &journey.ids)) =>
+            {
+                false
+            }
+            Some(items) if has_ids => items.contains(journey),
+            Some(items) => items.take(journey),
+            None => true,
+        };
         let (harm, cause) = match journey.storage {
+            Storage::Repeatedly if sending.first.app == SENDER => continue,
+            // The message that has caused it comes again, or the caller has seen an error.
+            Storage::Never | Storage::Unseen if is_cut_off(service, journey, sending) => continue,
             Storage::Once if sending.kind == SendingKind::Twin => match &accepted {
                 Some(items) if !is_accepted && items.contains(journey) => {
                     match sending.first.id() {
@@ -75,12 +111,26 @@ fn check_stream<'a>(
                 (Harm::Refused, cause_of_absence(sending))
             }
             Storage::Never => (Harm::NeverStored, cause_of_absence(sending)),
-            Storage::Repeatedly => (Harm::StoredAgain, cause_of_repeat(sending)),
+            Storage::Repeatedly => (Harm::StoredAgain, cause_of_repeat(service, stream, sending)),
             Storage::Ambiguous => (Harm::Unknown, Cause::EqualPayloads),
             Storage::Unseen => (Harm::Unknown, Cause::Unseen),
         };
         problems.add(&part, journey, harm, cause);
     }
+}
+
+/// Whether the publisher crashed before a response could arrive, and had not reported the message as accepted.
+fn is_cut_off(service: &Service<'_>, journey: &Journey<'_>, sending: &Sending<'_>) -> bool {
+    let last = sending.last().publish;
+    let is_first_of_order = || {
+        let is_earlier = |other: &Journey<'_>| {
+            other.ids == journey.ids && other.sent_at_us() < journey.sent_at_us()
+        };
+        !journey.ids.is_empty() && !service.journeys().any(is_earlier)
+    };
+    matches!(last.outcome, PublishOutcome::Unknown { .. })
+        && service.timeline.has_crash_soon_after(last.sent_at_us)
+        && !is_first_of_order()
 }
 
 fn cause_of_absence<'a>(sending: &Sending<'a>) -> Cause<'a> {
@@ -97,9 +147,25 @@ fn cause_of_absence<'a>(sending: &Sending<'a>) -> Cause<'a> {
     }
 }
 
-fn cause_of_repeat<'a>(sending: &Sending<'a>) -> Cause<'a> {
+fn cause_of_repeat<'a>(
+    service: &Service<'a>,
+    stream: &ServiceStream<'a>,
+    sending: &Sending<'a>,
+) -> Cause<'a> {
+    let span = sending.first.publish.sent_at_us..sending.last().publish.sent_at_us;
+    // A server finds the IDs of its stream in the stored messages when it starts.
+    let is_forgotten = service
+        .index
+        .faults
+        .iter()
+        .any(|fault| span.contains(&fault.start_us))
+        && stream
+            .workers
+            .iter()
+            .any(|worker| worker.check.stream_rules.retention.policy != RetentionPolicy::Limits);
     match (sending.first.id(), sending.last().id()) {
         _ if sending.kind == SendingKind::RepeatedResult => Cause::ResultWithoutStableId,
+        (Some(first), Some(last)) if first == last && is_forgotten => Cause::ForgottenId,
         (Some(first), Some(last)) if first == last => Cause::ShortDuplicateWindow,
         (Some(_), Some(_)) => Cause::RetryWithNewId,
         (None, _) | (_, None) => Cause::RetryWithoutId,

@@ -8,6 +8,9 @@ use crate::checker::state::{Journey, Work, Worker};
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     for (consumer, report) in &service.index.service.processed {
+        if service.index.service.has_orders || service.has_only_buckets() {
+            continue;
+        }
         let items = Items::new(&report.items);
         let mut compared = Vec::new();
         for stream in &service.streams {
@@ -24,6 +27,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
                 );
                 if items.concerns(assigned.iter().copied()) {
                     Comparison {
+                        service,
                         stream,
                         worker,
                         report,
@@ -42,6 +46,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
 }
 
 struct Comparison<'c, 'a> {
+    service: &'c Service<'a>,
     stream: &'c ServiceStream<'a>,
     worker: &'c Worker<'a>,
     report: &'c WorkReport,
@@ -51,15 +56,22 @@ impl<'a> Comparison<'_, 'a> {
     fn check(&self, journeys: &[&Journey<'a>], problems: &mut Problems<'a>) {
         let part = self.stream.part_of(self.worker);
         let mut items = Items::new(&self.report.items);
-        for journey in journeys {
+        // `orders` compares the messages that have an ID.
+        let mut journeys = journeys.to_vec();
+        journeys.retain(|journey| {
+            journey.ids.is_empty() && !self.service.is_poisoned(self.stream, journey)
+        });
+        for journey in &journeys {
             let is_processed = items.take(journey);
             let (harm, cause) = match self.worker.work(journey) {
                 Some(Work::Acknowledged(event)) if !is_processed => match event < self.report.event
                 {
                     // The worker can have recognized it as a repeat of an equal message.
                     true if items.contains(journey) => (Harm::Unknown, Cause::EqualPayloads),
-                    true if self.worker.needs_acks() => (Harm::NotProcessed, Cause::AckBeforeWork),
-                    true => (Harm::NotProcessed, Cause::AckPolicy("none")),
+                    true => (
+                        Harm::NotProcessed,
+                        cause_of_omission(self.service, self.worker, journey),
+                    ),
                     false => (Harm::Unknown, Cause::LateWork),
                 },
                 Some(_) | None => continue,
@@ -67,18 +79,51 @@ impl<'a> Comparison<'_, 'a> {
             problems.add(&part, journey, harm, cause);
         }
         // Among equal messages, those that arrived again explain the further items.
-        let mut journeys = journeys.to_vec();
-        journeys.sort_by_key(|journey| !self.has_arrived_again(journey));
+        journeys.sort_by_key(|journey| !self.worker.has_seen_twice(journey));
         for journey in journeys.into_iter().filter(|journey| items.take(journey)) {
-            let cause = match self.has_arrived_again(journey) {
-                true => Cause::NotIdempotent,
-                false => Cause::RepeatedInReport,
-            };
+            let cause = cause_of_repeat(self.service, self.worker, journey)
+                .unwrap_or(Cause::RepeatedInReport);
             problems.add(&part, journey, Harm::ProcessedAgain, cause);
         }
     }
+}
 
-    fn has_arrived_again(&self, journey: &Journey<'a>) -> bool {
-        journey.entries.len() > 1 || self.worker.has_received_again(journey)
+/// Why a worker has acknowledged a message whose work is missing.
+pub(super) fn cause_of_omission<'a>(
+    service: &Service<'a>,
+    worker: &Worker<'a>,
+    journey: &Journey<'a>,
+) -> Cause<'a> {
+    let timeline = &service.timeline;
+    if !worker.needs_acks() {
+        Cause::AckPolicy("none")
+    } else if timeline.is_acknowledged_only_as_repeat(worker, journey) {
+        Cause::TakenForRepeat
+    } else if timeline.has_end_soon_after_ack(worker, journey) {
+        Cause::CrashAfterAck
+    } else {
+        Cause::AckBeforeWork
+    }
+}
+
+/// Why a worker has done the work of a message again. Returns nothing if the message arrived only once.
+pub(super) fn cause_of_repeat<'a>(
+    service: &Service<'a>,
+    worker: &Worker<'a>,
+    journey: &Journey<'a>,
+) -> Option<Cause<'a>> {
+    let timeline = &service.timeline;
+    if timeline.find_overlap(worker, journey).is_some() {
+        Some(
+            worker
+                .first_backoff()
+                .map_or(Cause::SlowJob(worker.ack_wait()), Cause::Backoff),
+        )
+    } else if timeline.is_repeated_after_crash(worker, journey) {
+        Some(Cause::CrashAfterWork)
+    } else {
+        worker
+            .has_seen_twice(journey)
+            .then_some(Cause::NotIdempotent)
     }
 }

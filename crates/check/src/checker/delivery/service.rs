@@ -1,15 +1,22 @@
 //! The messages and workers of all applications together.
 
+use std::collections::BTreeMap;
+
+use super::timeline::Timeline;
 use crate::checker::draft::Part;
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Journey, Model, Worker};
 use crate::model::is_bucket;
+use lifeboat_archive::model::Digest;
 
 pub(super) struct Service<'a> {
     pub(super) index: &'a HistoryIndex<'a>,
     pub(super) streams: Vec<ServiceStream<'a>>,
     /// See [`Model::strays`].
     pub(super) strays: Vec<Journey<'a>>,
+    pub(super) timeline: Timeline<'a>,
+    /// Whether an application has written to a bucket, or watched one.
+    pub(super) uses_buckets: bool,
 }
 
 pub(super) struct ServiceStream<'a> {
@@ -46,11 +53,52 @@ impl<'a> Service<'a> {
                 stream.workers.retain(|worker| !worker.may_be_observer());
             }
         }
-        Self {
+        let mut buckets = model.streams().filter(|check| is_bucket(check.stream.name));
+        let mut service = Self {
             index: model.index,
             streams,
             strays: model.strays(&setbacks),
+            timeline: Timeline::of(model.index),
+            uses_buckets: buckets.any(|check| !check.journeys(&setbacks).is_empty()),
+        };
+        service.identify_messages();
+        service
+    }
+
+    fn identify_messages(&mut self) {
+        let mut ids: BTreeMap<&Digest, Vec<&str>> = BTreeMap::new();
+        for id in self.index.service.ids.values() {
+            for message in id.messages {
+                ids.entry(message).or_default().push(id.text);
+            }
         }
+        if ids.is_empty() {
+            return;
+        }
+        let journeys = self
+            .streams
+            .iter_mut()
+            .flat_map(|stream| &mut stream.journeys);
+        for journey in journeys.chain(&mut self.strays) {
+            let names = journey.names();
+            journey
+                .ids
+                .extend(names.iter().filter_map(|name| ids.get(name)).flatten());
+            journey.ids.sort_unstable();
+            journey.ids.dedup();
+        }
+    }
+
+    /// Whether a fault lets the work of a message always fail, so that the service may give it up.
+    pub(super) fn is_poisoned(&self, stream: &ServiceStream<'_>, journey: &Journey<'_>) -> bool {
+        let poisoned = &self.index.service.poisoned;
+        let mut entries = journey.entries.iter();
+        entries.any(|entry| poisoned.contains(&(stream.name, entry.sequence)))
+    }
+
+    /// Whether buckets are all that the service uses, so that only its reports show its work.
+    pub(super) fn has_only_buckets(&self) -> bool {
+        self.uses_buckets && self.journeys().next().is_none()
     }
 
     pub(super) fn journeys(&self) -> impl Iterator<Item = &Journey<'a>> {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::problem::{Cause, Example, Harm, Problem, Problems};
 use crate::checker::draft::Draft;
-use crate::history::DeliveryGuarantee;
+use crate::history::{DeliveryGuarantee, PullState};
 use crate::model::FindingKind;
 use lifeboat_archive::model::count;
 
@@ -17,42 +17,48 @@ pub(super) fn add_findings(
     report: &mut Draft,
 ) {
     let allows_repeats = expected == DeliveryGuarantee::AtLeastOnce;
-    for problem in &problems.0 {
+    for problem in &problems.list {
         let mut out = match &problem.example {
             Some(example) => report.about(example.part.clone()),
             None => report.drill(),
         };
         let text = problem.to_string();
-        match problem.harm {
-            Harm::Refused => {}
-            Harm::StoredAgain | Harm::ProcessedAgain | Harm::Replayed | Harm::PossibleRepeat
-                if allows_repeats => {}
-            Harm::StoredAgain => out.fail(FindingKind::Duplicated, &text),
-            Harm::ProcessedAgain | Harm::Replayed => out.fail(FindingKind::Redelivered, &text),
-            Harm::NeverStored => out.fail(FindingKind::AppLost, &text),
-            Harm::GivenUp | Harm::NotProcessed => out.fail(FindingKind::Undelivered, &text),
-            Harm::Waiting => out.fail(FindingKind::AppStalled, &text),
-            Harm::Unselected => out.mention(FindingKind::OutOfScope, &text),
-            Harm::Unknown | Harm::PossibleRepeat => out.not_checked(&text),
+        if let Some(kind) = problem.harm.failure(expected) {
+            out.fail(kind, &text);
+        } else if problem.harm == Harm::Unselected {
+            out.mention(FindingKind::OutOfScope, &text);
+        } else if problem.harm == Harm::Unknown
+            || (problem.harm == Harm::PossibleRepeat && !allows_repeats)
+        {
+            out.not_checked(&text);
         }
+    }
+}
+
+impl fmt::Display for Harm {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NeverStored | Self::Refused => "never stored",
+            Self::StoredAgain => "stored twice",
+            Self::GivenUp => "given up",
+            Self::Waiting => "still waiting at the end",
+            Self::NotProcessed => "acknowledged, but not processed",
+            Self::NeverDone => "accepted, but not processed",
+            Self::ProcessedAgain => "processed twice",
+            Self::Overtaken => "processed out of order",
+            Self::Overdue => "delivered again while a worker still had it",
+            Self::Replayed => "delivered again from the start",
+            Self::Unselected => "offered to no worker",
+            Self::PossibleRepeat => "possibly stored twice",
+            Self::Unknown => "not checked",
+        })
     }
 }
 
 impl fmt::Display for Problem<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = if self.messages == 1 { "was" } else { "were" };
-        let harm = match self.harm {
-            Harm::NeverStored | Harm::Refused => "never stored",
-            Harm::StoredAgain => "stored twice",
-            Harm::GivenUp => "given up",
-            Harm::Waiting => "still waiting at the end",
-            Harm::NotProcessed => "acknowledged, but not processed",
-            Harm::ProcessedAgain => "processed twice",
-            Harm::Replayed => "delivered again from the start",
-            Harm::Unselected => "offered to no worker",
-            Harm::PossibleRepeat => "possibly stored twice",
-            Harm::Unknown => "not checked",
-        };
+        let harm = self.harm;
         write!(f, "{} {verb} {harm}", count(self.messages, "message"))?;
         if let Some(example) = &self.example {
             write!(f, " ({example})")?;
@@ -64,10 +70,11 @@ impl fmt::Display for Problem<'_> {
 impl fmt::Display for Example<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.subject.escape_debug())?;
-        if let Some(id) = self.id {
+        if let Some(id) = self.order.or(self.id) {
             write!(f, " with ID {}", id.escape_debug())?;
         }
-        self.sequence
+        self.sequences
+            .first()
             .map_or(Ok(()), |sequence| write!(f, " at sequence {sequence}"))
     }
 }
@@ -96,6 +103,46 @@ impl fmt::Display for Cause<'_> {
                 Make duplicate_window longer than all retries"),
             Self::ResultWithoutStableId => write!(f, "A worker received a message again, and published its result again. \
                 Derive the Nats-Msg-Id of the result from that message"),
+            Self::ForgottenId => write!(f, "The client repeated a publish with the same Nats-Msg-Id, but a restart clears the IDs of messages that workers have removed. \
+                No duplicate_window prevents that. Make the worker idempotent, or use the retention limits"),
+            Self::OrderSentAgain => write!(f, "The client sent the same ID again in another message, and the worker did both. \
+                Give all attempts the same Nats-Msg-Id, or let the worker skip known IDs"),
+            Self::StoppedPulling(PullState::BeforeReconnect) => write!(f, "The worker takes no messages. It has reconnected, but has sent no pull request since. \
+                A pull request ends with its connection, so send a new one"),
+            Self::StoppedPulling(PullState::Status(status)) => write!(f, "The worker takes no messages. Its last pull request ended with the status {status}, and it sent no other. \
+                Let its loop continue after a timeout or an error"),
+            Self::StoppedPulling(PullState::WithoutExpiry) => write!(f, "The worker takes no messages. Its last pull request has no expiry, so it waits for ever after a lost delivery or a restart. \
+                Give each pull request a timeout"),
+            Self::BlockedByPoison => write!(f, "The work of one message always fails, and that has stopped the others. \
+                Limit its attempts, and then terminate it or move it to another stream"),
+            Self::NoWorker => write!(f, "No consumer of the service selects the message. Check its subject, and the filter of the consumer"),
+            Self::ConsumerDeleted => write!(f, "The service deleted its own consumer, as some libraries do when they unsubscribe or drain. \
+                Create the consumer separately, and only bind to it"),
+            Self::NotRecreated => write!(f, "The consumer was deleted, and the service did not create it again. Create it again after that error, or exit"),
+            Self::CrashAfterAck => write!(f, "The worker acknowledged it before the work, and then ended. Acknowledge afterwards"),
+            Self::TakenForRepeat => write!(f, "The first attempt did not finish, and the worker acknowledged the next one without the work. \
+                If it marks a message as done before the work, mark it in the same transaction, or afterwards"),
+            Self::AckBeforePublish => write!(f, "The worker acknowledged the message without the onward message that other orders have. \
+                Acknowledge only after a stream has acknowledged the onward message, also for a repeat"),
+            Self::CrashAfterWork => write!(f, "The worker crashed after the work and before its acknowledgement, and the next one repeated the work. \
+                Only an idempotent dependency prevents that: use a unique key, or store the ID in the transaction of the work"),
+            Self::SlowJob(wait) => write!(f, "The job outlasted the ack_wait of {wait:?}, so the message was delivered again, and both deliveries were done. \
+                Report long jobs as in progress, and make the work idempotent"),
+            Self::Prefetch(wait) => write!(f, "The worker took more messages than it can finish within the ack_wait of {wait:?}. \
+                Fetch fewer at once, lower max_ack_pending, or report the waiting ones as in progress"),
+            Self::Backoff(wait) => write!(f, "The first value of backoff replaces ack_wait, so the worker has only {wait:?}. \
+                Begin backoff with the longest time that a message can take, or delay retries with a NAK"),
+            Self::LateRedelivery => write!(f, "The message came again after a later one of its subject. \
+                Set max_ack_pending to 1, or let the worker skip sequences below the last one that it has applied"),
+            Self::ConcurrentWork => write!(f, "The messages arrived in order, but the service worked on several at once. \
+                Process each subject in one place, or set max_ack_pending to 1. The report has to list the work in its order, too"),
+            Self::BucketWorkMissing => write!(f, "The reported work lacks it. \
+                If the service watches a bucket, let it watch again after an error or a reconnect, and load the current values"),
+            Self::BucketWorkRepeated => write!(f, "The reported work has it twice. \
+                A write that timed out can have succeeded, so read the key again and look for the ID before a retry"),
+            Self::NoReport => write!(f, "A bucket shows no work. Report the work of the service"),
+            Self::EmptyReport => write!(f, "The command that lists the work printed no ID of this drill. \
+                Check that it prints a line with the ID of each order that is done; its output is in commands/ of the artifacts"),
             Self::NotReconnected => write!(f, "A client lost its connection, and did not reconnect. Allow reconnects without a limit"),
             Self::NotAcknowledged => write!(f, "The worker received messages, and never acknowledged them. \
                 Acknowledge each message after its work, also if it is a repeat"),
@@ -115,7 +162,7 @@ impl fmt::Display for Cause<'_> {
                 Acknowledge a message, and mark it as done, only after the work has succeeded"),
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
                 Make the worker idempotent: store the message's ID with its result, and skip known IDs"),
-            Self::RepeatedInReport => write!(f, "The consumer delivered the message only once. \
+            Self::RepeatedInReport => write!(f, "The consumer delivered the message only once, so the worker has repeated a call itself, or the report has too many items. \
                 Report each piece of work once; with several workers, name the `consumer` in `processed`"),
             Self::EqualPayloads => write!(f, "Several messages have the same payload, so a repeat looks like another message. \
                 Set a Nats-Msg-Id that all attempts share, and give each message of the test its own payload"),
@@ -123,7 +170,7 @@ impl fmt::Display for Cause<'_> {
                 Keep the stream and its messages until the drill ends"),
             Self::LateWork => write!(f, "The worker acknowledged after the test had reported its work. Call `wait_consumed` before `processed`"),
             Self::UnknownItems(method) => write!(f, "The items of `{method}` match no recorded message. \
-                Pass the exact payload or the Nats-Msg-Id of each message, and check the name of a `consumer`"),
+                Pass the exact payload of each message, or an ID that its payload or its headers contain, and check the name of a `consumer`"),
         }
     }
 }

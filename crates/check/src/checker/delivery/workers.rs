@@ -7,7 +7,7 @@ use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Work, Worker};
-use crate::history::{AppEvent, Event};
+use crate::history::{AppConsumer, AppEvent, DRIVER, Event, FaultKind, SENDER};
 use crate::model::ConsumerRules;
 use lifeboat_archive::model::RetentionPolicy;
 
@@ -16,7 +16,9 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     for stream in &service.streams {
         check_unclaimed(stream, service.index, problems);
         for worker in &stream.workers {
+            check_backlog(service, stream, worker, problems);
             check_worker(
+                service,
                 stream,
                 worker,
                 cause_of_wait(worker, lacks_connection),
@@ -26,7 +28,28 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     }
 }
 
+/// In a backlog alone, nothing but the worker's own queue can cause a redelivery.
+fn check_backlog<'a>(
+    service: &Service<'a>,
+    stream: &ServiceStream<'a>,
+    worker: &Worker<'a>,
+    problems: &mut Problems<'a>,
+) {
+    let cause = worker
+        .first_backoff()
+        .map_or(Cause::Prefetch(worker.ack_wait()), Cause::Backoff);
+    for journey in &stream.journeys {
+        let overlap = service.timeline.find_overlap(worker, journey);
+        if overlap.and_then(|event| service.index.service.fault_before(event))
+            == Some(FaultKind::Backlog)
+        {
+            problems.add(&stream.part_of(worker), journey, Harm::Overdue, cause);
+        }
+    }
+}
+
 fn check_worker<'a>(
+    service: &Service<'a>,
     stream: &ServiceStream<'a>,
     worker: &Worker<'a>,
     wait: Cause<'a>,
@@ -44,6 +67,9 @@ fn check_worker<'a>(
     );
     let reports_replays = is_volatile(worker) && !index.allows_repeats;
     for journey in &stream.journeys {
+        if service.is_poisoned(stream, journey) {
+            continue;
+        }
         if reports_replays && worker.has_restarted_before(journey) {
             problems.add(
                 &part,
@@ -55,7 +81,8 @@ fn check_worker<'a>(
         let (harm, cause) = match worker.work(journey) {
             None | Some(Work::Acknowledged(_)) => continue,
             Some(Work::Unacknowledged)
-                if wait == Cause::StoppedFetching && worker.has_received_again(journey) =>
+                if matches!(wait, Cause::StoppedFetching | Cause::StoppedPulling(_))
+                    && worker.has_received_again(journey) =>
             {
                 (Harm::Waiting, Cause::NotAcknowledged)
             }
@@ -112,6 +139,9 @@ fn check_unclaimed<'a>(
             .any(|worker| worker.consumer().matches(entry.subject))
         {
             (Harm::GivenUp, Cause::LateConsumer)
+        } else if index.service.has_orders {
+            // `orders` finds those that no worker of any stream has got.
+            continue;
         } else if is_queue || (accepted.contains(journey) && !index.service.processed.is_empty()) {
             (Harm::Waiting, Cause::NoFilter)
         } else {
@@ -122,14 +152,21 @@ fn check_unclaimed<'a>(
 }
 
 fn cause_of_wait<'a>(worker: &Worker<'a>, lacks_connection: bool) -> Cause<'a> {
+    let service = &worker.check.index.service;
+    let consumer = AppConsumer::new(worker.check.stream.name, worker.consumer().name);
     if lacks_connection {
         Cause::NotReconnected
     } else if worker.is_gone() {
         cause_of_lost_position(worker)
+    } else if service.stall.is_some() && !service.poisoned.is_empty() {
+        Cause::BlockedByPoison
     } else if !worker.has_acknowledged() && worker.consumer().deliveries.len() > 1 {
         Cause::NotAcknowledged
-    } else if worker.check.index.service.stall.is_some() {
-        Cause::StoppedFetching
+    } else if !worker.consumer().deleted.is_empty() {
+        Cause::ConsumerDeleted
+    } else if service.stall.is_some() {
+        let pull = service.last_pulls.get(&consumer).copied();
+        pull.map_or(Cause::StoppedFetching, Cause::StoppedPulling)
     } else {
         Cause::NotAwaited
     }
@@ -145,8 +182,13 @@ fn cause_of_exhaustion<'a>(worker: &Worker<'a>) -> Cause<'a> {
 }
 
 fn cause_of_lost_position<'a>(worker: &Worker<'a>) -> Cause<'a> {
+    let mut faults = worker.check.index.service.standard_faults.values();
     match worker.config() {
         _ if worker.consumer().is_ephemeral() => Cause::EphemeralConsumer,
+        _ if !worker.consumer().deleted.is_empty() && worker.is_gone() => Cause::ConsumerDeleted,
+        _ if faults.any(|fault| *fault == FaultKind::DeletedConsumer) && worker.is_gone() => {
+            Cause::NotRecreated
+        }
         Some(config) if config.get("mem_storage") == Some(&Value::Bool(true)) => {
             Cause::ConsumerInMemory
         }
@@ -180,7 +222,9 @@ fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
     let mut opened = 0;
     let mut closed = 0;
     for timed in index.events.get(start..end).unwrap_or_default() {
-        if let Event::App { what, .. } = &timed.event {
+        if let Event::App { app, what } = &timed.event
+            && ![SENDER, DRIVER].contains(&app.as_str())
+        {
             opened += u64::from(matches!(what, AppEvent::Connected { .. }));
             closed += u64::from(*what == AppEvent::Disconnected);
         }

@@ -56,6 +56,7 @@ impl<'a> HistoryIndex<'a> {
         self.apps.events.entry(app).or_default().push((at_us, what));
         if let AppEvent::Published(publish) | AppEvent::Sent(publish) = what {
             self.service.attempts.push(Attempt {
+                app,
                 publish,
                 event,
                 ended_us: at_us,

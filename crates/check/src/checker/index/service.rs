@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::events::EventNumber;
-use crate::history::{AppConsumer, AppPublish, DeliveryGuarantee, ServiceFact};
+use crate::history::{
+    AppConsumer, AppPublish, DeliveryGuarantee, FaultKind, PullState, ServiceFact,
+};
 use lifeboat_archive::model::Digest;
 
 #[derive(Debug, Default)]
@@ -18,11 +20,28 @@ pub(crate) struct ServiceIndex<'a> {
     pub(crate) missed_faults: Vec<&'a str>,
     pub(crate) stall: Option<Stall<'a>>,
     pub(crate) steps_ended_us: Option<u64>,
+    pub(crate) expects_order: bool,
+    /// See [`ServiceFact::OrdersPlaced`].
+    pub(crate) has_orders: bool,
+    /// The items that are IDs, by their digest.
+    pub(crate) ids: BTreeMap<Digest, OrderId<'a>>,
+    pub(crate) standard_faults: BTreeMap<EventNumber, FaultKind>,
+    /// The streams and sequences of the messages whose work always fails.
+    pub(crate) poisoned: Vec<(&'a str, u64)>,
+    pub(crate) last_pulls: BTreeMap<&'a AppConsumer, PullState>,
+}
+
+/// See [`ServiceFact::Identified`].
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OrderId<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) messages: &'a [Digest],
 }
 
 /// One publish of an application, whatever its outcome.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Attempt<'a> {
+    pub(crate) app: &'a str,
     pub(crate) publish: &'a AppPublish,
     /// The event of its outcome, and the time of that event.
     pub(crate) event: EventNumber,
@@ -59,6 +78,27 @@ impl<'a> ServiceIndex<'a> {
             ServiceFact::FaultMissed { reason } => self.missed_faults.push(reason),
             ServiceFact::WorkStalled { missing } => self.stall = Some(Stall { event, missing }),
             ServiceFact::StepsEnded => self.steps_ended_us = Some(at_us),
+            ServiceFact::OrderExpected => self.expects_order = true,
+            ServiceFact::OrdersPlaced => self.has_orders = true,
+            ServiceFact::Identified(ids) => {
+                for (text, messages) in ids {
+                    let id = OrderId { text, messages };
+                    self.ids.insert(Digest::of(text.as_bytes()), id);
+                }
+            }
+            ServiceFact::FaultBegan(kind) => drop(self.standard_faults.insert(event, *kind)),
+            ServiceFact::Poisoned { consumer, sequence } => {
+                self.poisoned.push((&consumer.stream, *sequence));
+            }
+            ServiceFact::LastPull { consumer, state } => {
+                self.last_pulls.insert(consumer, *state);
+            }
         }
+    }
+
+    /// The standard fault that began last before an event.
+    pub(crate) fn fault_before(&self, event: EventNumber) -> Option<FaultKind> {
+        let (_, kind) = self.standard_faults.range(..event).next_back()?;
+        Some(*kind)
     }
 }

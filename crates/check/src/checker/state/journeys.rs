@@ -37,6 +37,8 @@ pub(crate) struct Journey<'a> {
     pub(crate) sending: Option<Sending<'a>>,
     pub(crate) entries: Vec<Entry<'a>>,
     pub(crate) storage: Storage,
+    /// The reported IDs that its payload or its headers contain.
+    pub(crate) ids: Vec<&'a str>,
 }
 
 /// How often a stream has stored a message, whatever became of it later.
@@ -66,15 +68,17 @@ impl<'a> Journey<'a> {
         }
     }
 
-    /// The digests by which a test can name the message: those of its payloads and IDs.
+    /// The digests by which a test can name the message: those of its payloads, headers and IDs.
     pub(crate) fn names(&self) -> BTreeSet<Digest> {
         let attempts = || self.sending.iter().flat_map(Sending::attempts);
         let ids = attempts()
             .filter_map(Attempt::id)
-            .chain(self.entries.iter().map(|entry| entry.id));
+            .chain(self.entries.iter().map(|entry| entry.id))
+            .chain(self.ids.iter().copied());
         ids.filter(|id| !id.is_empty())
             .map(|id| Digest::of(id.as_bytes()))
             .chain(attempts().map(|attempt| attempt.publish.payload))
+            .chain(attempts().filter_map(|attempt| Some(attempt.publish.headers?[0])))
             .chain(self.entries.iter().filter_map(|entry| entry.payload))
             .collect()
     }
@@ -94,6 +98,7 @@ impl<'a> Model<'a> {
                 sending: Some(sending),
                 entries: Vec::new(),
                 storage: Storage::Never,
+                ids: Vec::new(),
             })
             .collect()
     }
@@ -147,11 +152,13 @@ impl<'a> StreamCheck<'a> {
                 storage: decide_storage(&sending, &entries, may_hide_entries),
                 sending: Some(sending),
                 entries,
+                ids: Vec::new(),
             });
         let of_others = others.into_iter().map(|entry| Journey {
             sending: None,
             entries: vec![entry],
             storage: Storage::Once,
+            ids: Vec::new(),
         });
         sent.chain(of_others).collect()
     }

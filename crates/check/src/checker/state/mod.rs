@@ -35,7 +35,7 @@ mod stream;
 mod work;
 
 pub(crate) use consumers::Consumer;
-pub(crate) use journeys::{Journey, Storage};
+pub(crate) use journeys::{Entry, Journey, Storage};
 pub(crate) use lives::{ExpectedState, Write};
 pub(crate) use moments::END;
 pub(crate) use position::loss_kinds;

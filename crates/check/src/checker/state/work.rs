@@ -1,12 +1,14 @@
 //! Extends the fate of a message to its last acknowledgement: what each worker has done with it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::consumers::{Consumer, Delivery};
 use super::journeys::{Entry, Journey};
 use super::reason::{Fate, Reason};
 use super::stream::StreamCheck;
 use crate::checker::index::{Config, EventNumber, Key};
+use crate::model::ConsumerRules;
 
 /// A durable consumer of the applications, or all their ephemeral consumers of a stream that have the same filters.
 pub(crate) struct Worker<'a> {
@@ -61,6 +63,7 @@ impl<'a> StreamCheck<'a> {
         let is_requested = consumer.rules().is_some_and(|rules| rules.is_requested);
         let is_used = consumer.app.is_some() && (is_requested || !consumer.deliveries.is_empty());
         let is_assigned = self.index.service.expected.is_some()
+            && !self.index.service.has_orders
             && consumer
                 .declared
                 .is_some_and(|declared| declared.is_external);
@@ -119,6 +122,28 @@ impl<'a> Worker<'a> {
             .found
             .or_else(requested)
             .or(consumer.declared.map(|declared| declared.rules.0))
+    }
+
+    pub(crate) fn ack_wait(&self) -> Duration {
+        ConsumerRules(self.config().unwrap_or(&Config::new())).ack_wait()
+    }
+
+    pub(crate) fn first_backoff(&self) -> Option<Duration> {
+        ConsumerRules(self.config()?).first_backoff()
+    }
+
+    /// Whether its last delivery of a message was not the server's first one.
+    pub(crate) fn has_been_redelivered(&self, journey: &Journey<'a>) -> bool {
+        let mut deliveries = journey
+            .entries
+            .iter()
+            .filter_map(|entry| self.consumer().received.get(&entry.key));
+        deliveries.any(|delivery| delivery.attempt > 1)
+    }
+
+    /// Whether a message was stored twice, or delivered twice.
+    pub(crate) fn has_seen_twice(&self, journey: &Journey<'a>) -> bool {
+        journey.entries.len() > 1 || self.has_received_again(journey)
     }
 
     pub(crate) fn has_acknowledged(&self) -> bool {

@@ -1,18 +1,23 @@
-//! An application: its addresses, and its process while it runs.
+//! An application: its addresses, and its processes while it runs.
 
+use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use lifeboat_harness::{Node, ProxyLogin, TappedProxies};
-use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
+use super::dependencies::DependencyProxy;
+use super::held_messages::HeldMessages;
+use super::instances::{Ending, Instances};
 use super::recording::{Declarations, Recording, Wiring};
+use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
+use crate::environment::locked::Locked;
 use crate::environment::patience::wait_at_most;
 use crate::history::AppEvent;
 use crate::spec::AppSpec;
+use crate::traffic::Requests;
 
 /// How long the proxies may take to read the last bytes of a process that has exited.
 const CLOSED_WITHIN: Duration = Duration::from_secs(2);
@@ -23,13 +28,10 @@ pub(crate) struct App {
     pub(crate) authority: Option<PathBuf>,
     recording: Arc<Recording>,
     /// Unset at the end of the drill.
-    proxies: Mutex<Option<TappedProxies>>,
-    /// Dropping the sender makes the task end the process.
-    process: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    proxies: Locked<Option<TappedProxies>>,
+    dependencies: Locked<Vec<DependencyProxy>>,
+    /// Held while its instances change, so that a restart does not fill a gap that a fault has made.
+    pub(crate) turn: tokio::sync::Mutex<()>,
 }
 
 impl App {
@@ -39,12 +41,23 @@ impl App {
         addresses: usize,
         (login, authority): (ProxyLogin, Option<PathBuf>),
         wiring: Wiring,
-    ) -> lifeboat_harness::Result<Self> {
+    ) -> io::Result<Self> {
         let recording = Recording::new(spec, Declarations::default(), wiring);
         let shared = Arc::clone(&recording);
         let proxies =
-            TappedProxies::bind_with_login(addresses, login, move || shared.tap()).await?;
-        Ok(Self::new(spec.clone(), authority, recording, proxies))
+            TappedProxies::bind_at(spec.port, addresses, login, move || shared.tap()).await;
+        let proxies = proxies.map_err(|error| match spec.port {
+            Some(port) => io::Error::other(format!(
+                "{error}; stop the program that listens on port {port}"
+            )),
+            None => io::Error::other(error),
+        })?;
+        let app = Self::new(spec.clone(), authority, recording, proxies);
+        for dependency in &spec.dependencies {
+            let proxy = DependencyProxy::bind(dependency, &app.recording).await?;
+            app.dependencies.lock().push(proxy);
+        }
+        Ok(app)
     }
 
     pub(super) fn new(
@@ -53,22 +66,50 @@ impl App {
         recording: Arc<Recording>,
         proxies: TappedProxies,
     ) -> Self {
-        Self {
+        let app = Self {
             spec,
             authority,
             recording,
-            proxies: Mutex::new(Some(proxies)),
-            process: Mutex::default(),
-        }
+            proxies: Locked::default(),
+            dependencies: Locked::default(),
+            turn: tokio::sync::Mutex::default(),
+        };
+        *app.proxies.lock() = Some(proxies);
+        app
+    }
+
+    pub(crate) fn instances(&self) -> &Arc<Instances> {
+        &self.recording.instances
+    }
+
+    pub(crate) fn faults(&self) -> &ServiceFaults {
+        &self.recording.service_faults
+    }
+
+    /// The variables that lead to its dependencies.
+    pub(crate) fn dependency_variables(&self) -> Vec<(String, String)> {
+        self.dependencies
+            .lock()
+            .iter()
+            .filter_map(DependencyProxy::variable)
+            .collect()
+    }
+
+    pub(crate) fn requests<T>(&self, read: impl FnOnce(&Requests) -> T) -> T {
+        self.recording.requests(read)
+    }
+
+    pub(crate) fn held_messages<T>(&self, read: impl FnOnce(&HeldMessages) -> T) -> T {
+        self.recording.held_messages(read)
     }
 
     pub(crate) fn urls(&self) -> Vec<String> {
-        let proxies = lock(&self.proxies);
+        let proxies = self.proxies.lock();
         proxies.iter().flat_map(TappedProxies::urls).collect()
     }
 
     pub(crate) fn lead_to(&self, nodes: &[Node<'_>]) -> lifeboat_harness::Result<()> {
-        let proxies = lock(&self.proxies);
+        let proxies = self.proxies.lock();
         proxies.iter().try_for_each(|one| one.lead_to(nodes))
     }
 
@@ -92,36 +133,29 @@ impl App {
     /// Describes a connection that may explain why the application did not log in.
     pub(crate) async fn login_hint(&self) -> Option<String> {
         wait_at_most(CLOSED_WITHIN, || {
-            self.is_running() || !self.recording.has_open_taps()
+            !self.instances().numbers().is_empty() || !self.recording.has_open_taps()
         })
         .await;
         self.recording.login_hint()
     }
 
-    /// Runs `process` as a task. It gets a signal to stop, and a function that records an event.
-    pub(crate) fn supervise<F: Future<Output = ()> + Send + 'static>(
-        &self,
-        process: impl FnOnce(oneshot::Receiver<()>, Box<dyn Fn(AppEvent) + Send + Sync>) -> F,
-    ) {
-        let (stop, stopped) = oneshot::channel();
-        let recording = Arc::clone(&self.recording);
-        let record = Box::new(move |event| recording.record(event));
-        *lock(&self.process) = Some((stop, tokio::spawn(process(stopped, record))));
-    }
-
     /// Returns when its processes have ended.
     pub(crate) async fn stop(&self) {
-        let process = lock(&self.process).take();
-        if let Some((stop, task)) = process {
-            drop(stop);
-            let _ended = task.await;
+        if self.is_running() {
+            self.record(AppEvent::Stopped);
         }
+        self.instances().end(|_| true, Ending::Terminate).await;
     }
 
     /// Stops it for good, and records the publishes that have no response.
     pub(crate) async fn end(&self) {
+        let dependencies = std::mem::take(&mut *self.dependencies.lock());
+        if !dependencies.is_empty() {
+            self.record(AppEvent::CallsCounted(self.faults().calls()));
+        }
         self.stop().await;
-        drop(lock(&self.proxies).take());
+        let proxies = self.proxies.lock().take();
+        drop((proxies, dependencies));
         self.recording.finish();
     }
 }

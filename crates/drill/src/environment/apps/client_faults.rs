@@ -6,11 +6,13 @@ use lifeboat_harness::{Cue, Direction, Passage};
 use lifeboat_wait::pause_for;
 use tokio::sync::watch;
 
+use super::service_faults::ServiceFaults;
 use super::trap::{Aim, Effect, Trap};
 use crate::environment::locked::Locked;
-use crate::history::{AccountFact, AppEvent, Event, ServiceFact};
+use crate::history::{AccountFact, AppEvent, Event, SENDER, ServiceFact};
 use crate::interception::{Candidate, Interceptor, Judge, Targets, Treatment};
 use crate::spec::{MessageKind, StreamSpec};
+use crate::traffic::frames::Message;
 
 #[derive(Default)]
 pub(crate) struct ClientFaults(Locked<State>);
@@ -26,14 +28,23 @@ struct State {
     has_confirmations: bool,
     /// When the last disconnection began, and how long new connections wait.
     outage: watch::Sender<Option<(Instant, Duration)>>,
+    /// Whether new connections are closed at once.
+    is_refusing: bool,
     is_holding: watch::Sender<bool>,
+}
+
+/// The application that a connection belongs to.
+#[derive(Clone, Copy)]
+pub(super) struct Owner<'s> {
+    pub(super) name: &'s str,
+    pub(super) faults: &'s ServiceFaults,
+    pub(super) record: &'s dyn Fn(Event),
 }
 
 /// Treats the messages of one application.
 struct Referee<'s> {
     state: &'s mut State,
-    app: &'s str,
-    record: &'s dyn Fn(Event),
+    app: Owner<'s>,
 }
 
 impl ClientFaults {
@@ -96,6 +107,11 @@ impl ClientFaults {
         self.0.lock().disconnect(outage, record);
     }
 
+    /// Makes each attempt to connect fail, so that clients use up their attempts.
+    pub(crate) fn set_refusing(&self, is_refusing: bool) {
+        self.0.lock().is_refusing = is_refusing;
+    }
+
     /// See [`lifeboat_harness::Tap::admission`].
     pub(crate) fn admission(&self) -> Cue {
         let outage = *self.0.lock().outage.borrow();
@@ -109,7 +125,11 @@ impl ClientFaults {
     }
 
     pub(super) fn disconnection(&self) -> Cue {
-        let mut outage = self.0.lock().outage.subscribe();
+        let state = self.0.lock();
+        let mut outage = state.outage.subscribe();
+        if state.is_refusing {
+            outage.mark_changed();
+        }
         Box::pin(async move { drop(outage.changed().await) })
     }
 
@@ -118,11 +138,10 @@ impl ClientFaults {
         interceptor: &mut Interceptor,
         direction: Direction,
         bytes: &[u8],
-        app: &str,
-        record: &dyn Fn(Event),
+        app: Owner<'_>,
     ) -> Option<Vec<Passage>> {
         let state = &mut *self.0.lock();
-        interceptor.intercept(direction, bytes, &mut Referee { state, app, record })
+        interceptor.intercept(direction, bytes, &mut Referee { state, app })
     }
 }
 
@@ -142,10 +161,12 @@ impl State {
     }
 
     /// Every trap counts the message. If several hit, the standard fault applies, or else the oldest step.
-    fn effect_on(&mut self, candidate: &Candidate) -> Option<Effect> {
+    ///
+    /// The orders of the drill itself only start the faults of servers, because their sender is not under test.
+    fn effect_on(&mut self, candidate: &Candidate, app: &str) -> Option<Effect> {
         let mut effect = None;
         for trap in self.standard.iter_mut().chain(&mut self.of_steps) {
-            if trap.catches(candidate) {
+            if (app != SENDER || trap.effect == Effect::Hold) && trap.catches(candidate) {
                 effect = effect.or(Some(trap.effect));
             }
         }
@@ -155,17 +176,22 @@ impl State {
 
 impl Judge for Referee<'_> {
     fn is_active(&self) -> bool {
-        !self.state.of_steps.is_empty() || !self.state.standard.is_empty()
+        !self.state.of_steps.is_empty()
+            || !self.state.standard.is_empty()
+            || self.app.faults.is_active()
     }
 
     fn targets(&self) -> &Targets {
         &self.state.targets
     }
 
-    fn treat(&mut self, candidate: Candidate) -> Treatment {
+    fn treat(&mut self, candidate: Candidate, message: &Message<'_>) -> Treatment {
+        if let Some(treatment) = self.app.faults.treat_message(&candidate, message) {
+            return treatment;
+        }
         let state = &mut *self.state;
         state.has_confirmations |= candidate.asks_for_confirmation;
-        let Some(effect) = state.effect_on(&candidate) else {
+        let Some(effect) = state.effect_on(&candidate, self.app.name) else {
             return match candidate.kind == MessageKind::Publish && *state.is_holding.borrow() {
                 true => state.hold(),
                 false => Treatment::Pass,
@@ -175,11 +201,11 @@ impl Judge for Referee<'_> {
             "a fault has hit one {} of {}",
             candidate.kind, candidate.stream
         );
-        (self.record)(Event::Remark { text });
+        (self.app.record)(Event::Remark { text });
         if let (Some(delivery), Effect::Drop | Effect::Disconnect(_)) = (candidate.delivery, effect)
         {
-            (self.record)(Event::App {
-                app: self.app.to_owned(),
+            (self.app.record)(Event::App {
+                app: self.app.name.to_owned(),
                 what: AppEvent::DeliveryDropped(delivery),
             });
         }
@@ -187,7 +213,7 @@ impl Judge for Referee<'_> {
             Effect::Drop => Treatment::Drop,
             Effect::Delay(time) => Treatment::Hold(Box::pin(pause_for(time))),
             Effect::Disconnect(outage) => {
-                state.disconnect(outage, self.record);
+                state.disconnect(outage, self.app.record);
                 Treatment::Hold(Box::pin(std::future::pending()))
             }
             Effect::Hold => {

@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lifeboat_harness::{Cluster, Node, Result, TappedProxies};
+use lifeboat_harness::{Cluster, Node, ProxyLogin, Result, TappedProxies};
 
 use super::app::App;
 use super::recording::{Declarations, Recording, Wiring};
 use crate::environment::locked::Locked;
 use crate::spec::AppSpec;
 
-/// The addresses replace no login, so they need not know who owns a socket. Only Linux shows that.
 pub(crate) struct Guests {
     /// Its address leads to any running node.
     pub(super) app: Arc<App>,
     recording: Arc<Recording>,
+    /// Not set if the cluster has the users of production, whose logins have to stay as they are.
+    login: Option<ProxyLogin>,
     /// An address for each node, by the node's own URL, which outlasts restarts and new names.
     addresses: Locked<BTreeMap<String, TappedProxies>>,
 }
@@ -22,15 +23,17 @@ pub(crate) struct Guests {
 impl Guests {
     pub(crate) async fn bind(
         cluster: &Cluster,
+        login: Option<ProxyLogin>,
         declarations: Declarations,
         wiring: Wiring,
     ) -> Result<Self> {
         let spec = AppSpec::of_client(AppSpec::GUESTS);
         let recording = Recording::new(&spec, declarations, wiring);
-        let proxies = bind_address(&recording, &cluster.nodes()).await?;
+        let proxies = bind_address(&recording, login.clone(), &cluster.nodes()).await?;
         Ok(Self {
             app: Arc::new(App::new(spec, None, Arc::clone(&recording), proxies)),
             recording,
+            login,
             addresses: Locked::default(),
         })
     }
@@ -53,7 +56,7 @@ impl Guests {
         for node in cluster.nodes() {
             let own_url = node.client_url()?;
             if !self.addresses.lock().contains_key(&own_url) {
-                let address = bind_address(&self.recording, &[node]).await?;
+                let address = bind_address(&self.recording, self.login.clone(), &[node]).await?;
                 self.addresses.lock().insert(own_url.clone(), address);
             }
             urls.extend(self.addresses.lock()[&own_url].urls());
@@ -67,9 +70,17 @@ impl Guests {
     }
 }
 
-async fn bind_address(recording: &Arc<Recording>, nodes: &[Node<'_>]) -> Result<TappedProxies> {
+async fn bind_address(
+    recording: &Arc<Recording>,
+    login: Option<ProxyLogin>,
+    nodes: &[Node<'_>],
+) -> Result<TappedProxies> {
     let recording = Arc::clone(recording);
-    let proxies = TappedProxies::bind(1, move || recording.tap()).await?;
+    let new_tap = move || recording.tap();
+    let proxies = match login {
+        Some(login) => TappedProxies::bind_with_login(1, login, new_tap).await?,
+        None => TappedProxies::bind(1, new_tap).await?,
+    };
     proxies.lead_to(nodes)?;
     Ok(proxies)
 }

@@ -15,7 +15,7 @@ use crate::checker::Activity;
 use crate::environment::locked::Locked;
 use crate::environment::step_error::{Outcome, failed, not_run};
 use crate::history::{AppEvent, HistoryWriter};
-use crate::spec::StreamSpec;
+use crate::spec::Setup;
 
 pub(crate) struct Apps {
     pub(crate) wiring: Wiring,
@@ -24,11 +24,12 @@ pub(crate) struct Apps {
 }
 
 impl Apps {
-    pub(crate) fn new(declared: &[StreamSpec], history: &Arc<HistoryWriter>) -> Self {
+    pub(crate) fn new(setup: &Setup, history: &Arc<HistoryWriter>) -> Self {
         Self {
             wiring: Wiring {
                 history: Arc::clone(history),
-                faults: Arc::new(ClientFaults::new(declared)),
+                faults: Arc::new(ClientFaults::new(&setup.streams)),
+                checks_delivery: setup.checks_delivery,
             },
             named: Locked::default(),
             guests: Locked::default(),
@@ -107,7 +108,7 @@ impl Apps {
         app.ok_or_else(|| not_run(format!("unknown app {name}")))
     }
 
-    fn running(&self, name: &str) -> Outcome<Arc<App>> {
+    pub(crate) fn running(&self, name: &str) -> Outcome<Arc<App>> {
         let app = self.get(name)?;
         match app.activity(|activity| (activity.is_running, activity.has_exited)) {
             (true, _) => Ok(app),

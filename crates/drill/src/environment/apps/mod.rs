@@ -8,15 +8,22 @@
 
 mod app;
 mod client_faults;
+mod dependencies;
 mod guests;
+mod held_messages;
+mod instances;
 mod list;
 mod login;
+mod poison;
 mod recording;
+mod service_faults;
 mod trap;
 
 pub(crate) use app::App;
 pub(crate) use guests::Guests;
+pub(crate) use instances::Ending;
 pub(crate) use list::Apps;
 pub(crate) use login::proxy_login;
 pub(crate) use recording::Declarations;
+pub(crate) use service_faults::{CrashPoint, Hit, Plan};
 pub(crate) use trap::{Aim, Effect};

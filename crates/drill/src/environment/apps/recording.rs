@@ -7,13 +7,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use lifeboat_archive::model::Digest;
 use lifeboat_harness::{Cue, Direction, LoginProblem, Passage, Tap};
 
-use super::client_faults::ClientFaults;
+use super::client_faults::{ClientFaults, Owner};
+use super::held_messages::HeldMessages;
+use super::instances::Instances;
 use super::login::{explain, is_refusal};
+use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
-use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome};
+use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome, SENDER};
 use crate::interception::Interceptor;
 use crate::spec::{AppSpec, StreamSpec};
-use crate::traffic::{Requests, Session};
+use crate::traffic::{Contents, Requests, Session};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
 const MAX_EVENTS: u64 = 3_000_000;
@@ -65,6 +68,8 @@ impl Declarations {
 pub(crate) struct Wiring {
     pub(super) history: Arc<HistoryWriter>,
     pub(super) faults: Arc<ClientFaults>,
+    /// Whether the work of the applications decides the result.
+    pub(super) checks_delivery: bool,
 }
 
 /// What the connections of an application share.
@@ -73,6 +78,8 @@ pub(super) struct Recording {
     declarations: Declarations,
     history: Arc<HistoryWriter>,
     faults: Arc<ClientFaults>,
+    pub(super) service_faults: ServiceFaults,
+    pub(super) instances: Arc<Instances>,
     state: Mutex<State>,
 }
 
@@ -81,6 +88,8 @@ struct State {
     requests: Requests,
     activity: Activity,
     outcomes: Outcomes,
+    /// Empty unless the work of the applications decides the result.
+    held: HeldMessages,
     events: u64,
     open_taps: usize,
     /// Why connections were not logged in, each cause once.
@@ -112,12 +121,17 @@ impl Outcomes {
 
 impl Recording {
     pub(super) fn new(spec: &AppSpec, declarations: Declarations, wiring: Wiring) -> Arc<Self> {
+        let instances = Arc::default();
+        let mut state = State::default();
+        state.requests.contents = wiring.checks_delivery.then(Contents::default);
         Arc::new(Self {
             spec: spec.clone(),
             declarations,
             history: wiring.history,
             faults: wiring.faults,
-            state: Mutex::default(),
+            service_faults: ServiceFaults::new(Arc::clone(&instances)),
+            instances,
+            state: Mutex::new(state),
         })
     }
 
@@ -125,6 +139,7 @@ impl Recording {
         self.state().open_taps += 1;
         Box::new(Connection {
             recording: Arc::clone(self),
+            instance: self.instances.newest(),
             session: Session::default(),
             interceptor: Interceptor::default(),
         })
@@ -136,6 +151,14 @@ impl Recording {
 
     pub(super) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
         read(&self.state().activity)
+    }
+
+    pub(super) fn requests<T>(&self, read: impl FnOnce(&Requests) -> T) -> T {
+        read(&self.state().requests)
+    }
+
+    pub(super) fn held_messages<T>(&self, read: impl FnOnce(&HeldMessages) -> T) -> T {
+        read(&self.state().held)
     }
 
     /// When the newest publish was sent whose payload no stream has acknowledged yet.
@@ -202,14 +225,20 @@ impl Recording {
             requests,
             activity,
             outcomes,
+            held,
             events,
             ..
         } = &mut *self.state();
+        let checks_delivery = requests.contents.is_some();
         read(requests, &mut |what| {
             let is_for_clients =
                 matches!(&what, AppEvent::Sent(publish) if !self.is_for_stream(&publish.subject));
             if is_for_clients || self.declarations.are_changed_by(&what) {
                 return;
+            }
+            self.service_faults.observe(&what);
+            if checks_delivery {
+                held.add(self.history.now_us(), &what);
             }
             *events += 1;
             if *events <= MAX_EVENTS {
@@ -234,6 +263,7 @@ impl Recording {
 
 struct Connection {
     recording: Arc<Recording>,
+    instance: Option<u32>,
     session: Session,
     interceptor: Interceptor,
 }
@@ -245,7 +275,14 @@ impl Tap for Connection {
     }
 
     fn client_receives(&mut self, bytes: &[u8]) {
-        (self.recording).follow(|requests, sink| self.session.receive(bytes, requests, sink));
+        self.recording.follow(|requests, sink| {
+            self.session.receive(bytes, requests, &mut |mut event| {
+                if let AppEvent::Delivered(delivery) = &mut event {
+                    delivery.instance = self.instance;
+                }
+                sink(event);
+            });
+        });
     }
 
     fn login_failed(&mut self, problem: &LoginProblem) {
@@ -253,26 +290,28 @@ impl Tap for Connection {
     }
 
     fn intercept(&mut self, direction: Direction, bytes: &[u8]) -> Option<Vec<Passage>> {
-        let Recording {
-            faults,
-            history,
-            spec,
-            ..
-        } = &*self.recording;
-        faults.intercept(
-            &mut self.interceptor,
-            direction,
-            bytes,
-            &spec.name,
-            &|event| history.record(event),
-        )
+        let recording = &*self.recording;
+        let owner = Owner {
+            name: &recording.spec.name,
+            faults: &recording.service_faults,
+            record: &|event| recording.history.record(event),
+        };
+        recording
+            .faults
+            .intercept(&mut self.interceptor, direction, bytes, owner)
     }
 
     fn admission(&mut self) -> Cue {
+        if self.recording.spec.name == SENDER {
+            return Box::pin(std::future::ready(()));
+        }
         self.recording.faults.admission()
     }
 
     fn disconnection(&mut self) -> Cue {
+        if self.recording.spec.name == SENDER {
+            return Box::pin(std::future::pending());
+        }
         self.recording.faults.disconnection()
     }
 }

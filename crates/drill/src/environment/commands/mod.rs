@@ -24,7 +24,7 @@ use contexts::secrets_of;
 use output::OutputLog;
 
 impl DrillContext<'_> {
-    /// Starts a shell command in the directory of the scenario.
+    /// Starts a shell command in the directory that the scenario has for them.
     pub(crate) fn start_command(&self, launch: &Launch<'_>) -> Outcome<RunningCommand> {
         let start = || {
             let surroundings = self.surroundings(launch)?;
@@ -38,13 +38,13 @@ impl DrillContext<'_> {
             let log = OutputLog::open(&self.artifacts.command_log(launch.label), secrets)?;
             RunningCommand::start(
                 &launch.command.text,
-                &self.setup.directory,
+                &self.setup.command_directory,
                 surroundings,
                 log,
             )
         };
         start().map_err(|error| {
-            let directory = self.setup.directory.display();
+            let directory = self.setup.command_directory.display();
             not_run(format!("cannot start a command in {directory}: {error}"))
         })
     }

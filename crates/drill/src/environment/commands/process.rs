@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use lifeboat_harness::observed::ProcessGroup;
@@ -25,11 +26,14 @@ const SHELL: &str = "/bin/sh";
 const PRELUDE: &str = "trap 'exit 143' TERM; ";
 /// How long the output may continue after the group has ended. A process that left the group can keep it open.
 const OUTPUT_WITHIN: Duration = Duration::from_secs(2);
+const CLEANUP_WITHIN: Duration = Duration::from_secs(30);
 
 /// A shell command. Dropping it kills its process group.
 pub(crate) struct RunningCommand {
     shell: Child,
-    group: ProcessGroup,
+    group: Arc<ProcessGroup>,
+    /// It runs when its input ends, which also happens if this program is killed.
+    cleanup: Option<Child>,
     output: JoinHandle<Vec<String>>,
     /// Dropping it ends the output.
     is_running: oneshot::Sender<()>,
@@ -75,12 +79,40 @@ impl RunningCommand {
         });
         Ok(Self {
             shell,
-            group,
+            group: Arc::new(group),
+            cleanup: None,
             output,
             is_running,
             surroundings,
             log_path,
         })
+    }
+
+    /// Prepares a command that ends what this one starts outside of its process group, such as a container.
+    pub(crate) fn clean_up_with(&mut self, text: &str, directory: &Path) -> io::Result<()> {
+        let mut command = Command::new(SHELL);
+        command
+            .args(["-c", &format!("read -r line; {text}")])
+            .current_dir(directory)
+            .env_clear()
+            .envs(&self.surroundings.variables)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0);
+        self.cleanup = Some(command.spawn()?);
+        Ok(())
+    }
+
+    pub(crate) fn group(&self) -> Weak<ProcessGroup> {
+        Arc::downgrade(&self.group)
+    }
+
+    /// Sends SIGKILL to the group.
+    pub(crate) async fn kill(self) {
+        drop((self.group, self.is_running));
+        clean_up(self.cleanup).await;
+        let _lines = self.output.await;
     }
 
     /// Waits until the shell exits. The wait can be cancelled and repeated.
@@ -115,9 +147,19 @@ impl RunningCommand {
         };
         let output = timeout(grace, shutdown).await.ok().flatten();
         drop((self.group, self.is_running));
+        clean_up(self.cleanup).await;
         match output {
             Some(lines) => lines.unwrap_or_default(),
             None => self.output.await.unwrap_or_default(),
         }
+    }
+}
+
+async fn clean_up(cleanup: Option<Child>) {
+    // `wait` closes the input.
+    if let Some(mut cleanup) = cleanup
+        && timeout(CLEANUP_WITHIN, cleanup.wait()).await.is_err()
+    {
+        let _killed = cleanup.start_kill();
     }
 }

@@ -5,6 +5,7 @@ mod network;
 mod node_faults;
 mod pods;
 mod restarts;
+mod service;
 mod standard;
 
 pub(crate) use node_faults::{freeze, names_of, thaw};

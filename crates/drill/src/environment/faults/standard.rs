@@ -5,17 +5,19 @@
 
 use std::time::Duration;
 
+use lifeboat_engine::jetstream::Connection;
 use lifeboat_wait::pause_for;
 use tokio::sync::oneshot;
 
+use crate::checker::Activity;
 use crate::environment::apps::{Aim, Effect};
 use crate::environment::context::DrillContext;
 use crate::environment::patience::wait_at_most;
-use crate::environment::state::OpenFault;
+use crate::environment::state::{FaultSettings, OpenFault};
 use crate::environment::step_error::{Outcome, not_run};
-use crate::history::{AppConsumer, ServiceFact};
+use crate::history::{AppConsumer, FaultKind, ServiceFact};
 use crate::model::ConsumerRules;
-use crate::spec::{Fault, MessageKind};
+use crate::spec::{Fault, MessageKind, SERVICE_FAULTS};
 
 /// The messages before a fault that drops none, so that streams and consumers have something to lose.
 const LEAD_MESSAGES: u64 = 9;
@@ -31,45 +33,71 @@ const HITS_WITHIN: Duration = Duration::from_secs(8);
 const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
 
 impl DrillContext<'_> {
-    pub(crate) fn begin_fault(&self, fault: Fault) {
-        let faults = self.apps.faults();
-        let lose = |kind| faults.add_standard(Aim::first_of_each(kind), Effect::Drop);
-        let after_lead =
-            |effect| faults.add_standard(Aim::after(LEAD_MESSAGES, None, None), effect);
-        let connections = self.apps.open_connections();
-        let mut recovery = None;
-        match fault {
-            Fault::LostPublish => lose(MessageKind::Publish),
-            Fault::LostAcknowledgement => lose(MessageKind::Acknowledgement),
-            Fault::LostDelivery => lose(MessageKind::Delivery),
-            Fault::LostWorkerAcknowledgement => {
-                lose(MessageKind::WorkerAcknowledgement);
-                lose(MessageKind::Confirmation);
-            }
-            Fault::Delay => after_lead(Effect::Delay(DELAY)),
-            Fault::Disconnect
-            | Fault::KilledLeader
-            | Fault::RollingRestart
-            | Fault::FullRestart
-            | Fault::LostDisk => {
-                let (sender, receiver) = oneshot::channel();
-                self.service.lock().waiting_fault = Some((fault, sender));
-                recovery = Some(receiver);
-                after_lead(Effect::Hold);
-            }
+    pub(crate) async fn begin_fault(&self, settings: FaultSettings) -> Outcome {
+        if self.has_service_failed() {
+            return Ok(());
         }
-        self.service.lock().fault = Some(OpenFault {
+        let fault = settings.fault;
+        self.record_service(ServiceFact::FaultBegan(kind_of(fault)));
+        let mut open = OpenFault {
             fault,
-            connections,
-            recovery,
-        });
+            connections: self.apps.open_connections(),
+            recovery: None,
+            of_service: None,
+        };
+        let (sender, receiver) = oneshot::channel();
+        if SERVICE_FAULTS.contains(&fault) {
+            let of_service = self.begin_service_fault(&settings).await?;
+            self.service.lock().waiting_service_fault = Some((of_service.clone(), sender));
+            self.service_fault_began.notify_one();
+            open.of_service = Some(of_service);
+            open.recovery = Some(receiver);
+        } else if self.set_traps(fault) == Effect::Hold {
+            self.service.lock().waiting_fault = Some((settings, sender));
+            open.recovery = Some(receiver);
+        }
+        self.service.lock().fault = Some(open);
+        Ok(())
+    }
+
+    /// Returns what happens to the messages that a fault hits.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "all other faults begin at a held message"
+    )]
+    fn set_traps(&self, fault: Fault) -> Effect {
+        let faults = self.apps.faults();
+        let lose = |kinds: &[MessageKind]| {
+            for kind in kinds {
+                faults.add_standard(Aim::first_of_each(*kind), Effect::Drop);
+            }
+            Effect::Drop
+        };
+        let after_lead = |effect| {
+            faults.add_standard(Aim::after(LEAD_MESSAGES, None, None), effect);
+            effect
+        };
+        match fault {
+            Fault::LostPublish => lose(&[MessageKind::Publish]),
+            Fault::LostAcknowledgement => lose(&[MessageKind::Acknowledgement]),
+            Fault::LostDelivery => lose(&[MessageKind::Delivery]),
+            Fault::LostWorkerAcknowledgement => lose(&[
+                MessageKind::WorkerAcknowledgement,
+                MessageKind::Confirmation,
+            ]),
+            Fault::Delay => after_lead(Effect::Delay(DELAY)),
+            _ => after_lead(Effect::Hold),
+        }
     }
 
     /// Waits until the current fault has hit, and servers and clients have recovered.
     pub(crate) async fn end_fault(&self) -> Outcome {
-        let Some(open) = self.service.lock().fault.take() else {
+        let Some(mut open) = self.service.lock().fault.take() else {
             return Ok(());
         };
+        if let Some(fault) = open.of_service.take() {
+            return self.end_service_fault(fault, open.recovery).await;
+        }
         let faults = self.apps.faults();
         wait_at_most(HITS_WITHIN, || faults.has_standard_hit()).await;
         if let Some(miss) = faults.end_standard() {
@@ -96,7 +124,7 @@ impl DrillContext<'_> {
         }
     }
 
-    fn record_miss(&self, fault: &str, miss: &str) {
+    pub(super) fn record_miss(&self, fault: &str, miss: &str) {
         let reason = format!(
             "{fault} met no traffic: {miss}. Send such messages during the fault, or choose a fault that fits your service"
         );
@@ -104,21 +132,70 @@ impl DrillContext<'_> {
         self.record_service(ServiceFact::FaultMissed { reason });
     }
 
-    /// Injects each fault that ends connections when its message arrives, until the future is dropped.
+    /// Carries out the faults beside the steps, and restarts applications, until the future is dropped.
     pub(crate) async fn serve_faults(&self) -> ! {
+        tokio::select! {
+            never = self.serve_held_faults() => never,
+            never = self.serve_service_faults() => never,
+            never = self.restart_apps() => never,
+        }
+    }
+
+    /// Injects each fault that ends connections when its message arrives.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other held faults break servers"
+    )]
+    async fn serve_held_faults(&self) -> ! {
         let faults = self.apps.faults();
         loop {
             let stream = faults.wait_for_hold().await;
             let due = self.service.lock().waiting_fault.take();
-            if let Some((fault, outcome)) = due {
+            if let Some((settings, outcome)) = due {
                 pause_for(LEAD_TIME).await;
-                let _received = outcome.send(match fault == Fault::Disconnect {
-                    true => self.disconnect_and_expire().await,
-                    false => self.break_and_recover(fault, stream).await,
+                let _received = outcome.send(match settings.fault {
+                    Fault::Disconnect => self.disconnect_and_expire().await,
+                    Fault::Outage => self.refuse_connections(settings.length).await,
+                    Fault::DeletedConsumer => self.delete_consumers_of_workers().await,
+                    fault => self.break_and_recover(fault, stream).await,
                 });
             }
             faults.release();
         }
+    }
+
+    async fn refuse_connections(&self, length: Duration) -> Outcome {
+        let faults = self.apps.faults();
+        faults.set_refusing(true);
+        faults.disconnect(Duration::ZERO, &|event| self.record(event));
+        faults.release();
+        self.note(format!("the servers refuse connections for {length:?}"));
+        pause_for(length).await;
+        faults.set_refusing(false);
+        Ok(())
+    }
+
+    async fn delete_consumers_of_workers(&self) -> Outcome {
+        let connection = self.connection().await?;
+        let apps = self.apps.all();
+        let consumers = Vec::from_iter(
+            apps.iter()
+                .flat_map(|app| app.activity(Activity::durable_consumers)),
+        );
+        if consumers.is_empty() {
+            self.record_miss(
+                "the fault deleted-consumer",
+                "no client uses a durable consumer",
+            );
+        }
+        for consumer in &consumers {
+            self.note(format!(
+                "deleting consumer {} of {}",
+                consumer.name, consumer.stream
+            ));
+            delete_consumer(&connection, consumer).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the consumers that would expire. Waiting for that would take their `ack_wait` too, which is 30 s by default.
@@ -128,7 +205,8 @@ impl DrillContext<'_> {
         let workers = self.workers();
         faults.disconnect(OUTAGE, &|event| self.record(event));
         faults.release();
-        for AppConsumer { stream, name } in &faults.targets(|targets| &targets.workers & &workers) {
+        for consumer in &faults.targets(|targets| &targets.workers & &workers) {
+            let AppConsumer { stream, name } = consumer;
             let config = connection
                 .consumer_config(stream, name)
                 .await
@@ -140,12 +218,30 @@ impl DrillContext<'_> {
                 .filter(|time| *time <= EXPIRY)
             {
                 self.note(format!("deleting consumer {name} of {stream}, as the servers do after {threshold:?} without a client"));
-                match connection.consumer(stream, name).delete().await {
-                    Err(error) if !error.is_consumer_not_found() => return Err(not_run(error)),
-                    Ok(()) | Err(_) => {}
-                }
+                delete_consumer(&connection, consumer).await?;
             }
         }
         Ok(())
+    }
+}
+
+async fn delete_consumer(connection: &Connection, consumer: &AppConsumer) -> Outcome {
+    match connection
+        .consumer(&consumer.stream, &consumer.name)
+        .delete()
+        .await
+    {
+        Err(error) if !error.is_consumer_not_found() => Err(not_run(error)),
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+fn kind_of(fault: Fault) -> FaultKind {
+    if fault == Fault::Backlog {
+        FaultKind::Backlog
+    } else if fault == Fault::DeletedConsumer {
+        FaultKind::DeletedConsumer
+    } else {
+        FaultKind::Other
     }
 }

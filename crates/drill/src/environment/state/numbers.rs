@@ -7,6 +7,7 @@ pub(crate) struct Numbers {
     pub(crate) corruptions: Counter,
     pub(crate) objects: Counter,
     pub(crate) commands: Counter,
+    pub(crate) orders: Counter,
 }
 
 #[derive(Default)]

@@ -2,6 +2,7 @@
 
 use super::Scope;
 use crate::spec::at::{At, Result};
+use crate::spec::client_fault::{Fault, SERVICE_FAULTS};
 use lifeboat_archive::model::did_you_mean;
 
 impl Scope {
@@ -18,6 +19,42 @@ impl Scope {
             (false, true) => Err(self.step_error("no fault has begun: add `begin_fault`")),
             (true, true) | (false, false) => Ok(()),
         }
+    }
+
+    /// Checks that the scenario has an application for a fault of a service.
+    pub(crate) fn service(&self, fault: Fault, name: Option<&At<String>>) -> Result<()> {
+        name.map_or(Ok(()), |name| self.app(name))?;
+        if !SERVICE_FAULTS.contains(&fault) {
+            return Ok(());
+        }
+        match self.setup.service(name.map(|name| name.as_str())) {
+            None => Err(self.step_error(format!("the fault {fault} needs a service that the drill starts: add an [[app]] table"))),
+            Some(app) if fault.needs_dependency() && app.dependencies.is_empty() => {
+                Err(self.step_error(format!("the fault {fault} acts on a database or another service: add `dependencies` to app {}", app.name)))
+            }
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Checks that the orders and the work of a step change the result.
+    pub(crate) fn need_delivery(&self) -> Result<()> {
+        if self.setup.checks_delivery {
+            return Ok(());
+        }
+        Err(self.step_error(
+            "this step needs `delivery` in [expect]: `at-least-once` or `exactly-once`",
+        ))
+    }
+
+    pub(crate) fn need_orders(&self) -> Result<()> {
+        if self
+            .steps
+            .iter()
+            .any(|step| ["send", "drive"].contains(step))
+        {
+            return Ok(());
+        }
+        Err(self.step_error("no earlier step places orders: add `send` or `drive`"))
     }
 
     pub(crate) fn app(&self, name: &At<String>) -> Result<()> {

@@ -1,0 +1,47 @@
+//! Places orders through the interface of a service.
+
+use lifeboat_archive::model::count;
+
+use super::prelude::*;
+use crate::spec::check_command;
+
+const MAX_ORDERS: u64 = 100_000;
+
+/// Run a command that places orders through your service, and prints the ID of each accepted one
+///
+/// Each order needs a new ID, which can begin with `$LIFEBOAT_PREFIX`. The command may fail, and `confine` does not apply to it.
+#[derive(Debug, Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Drive {
+    /// Command for `sh -c`
+    #[schemars(title = "command")]
+    command: At<String>,
+    /// Number of orders, which the command gets in `$LIFEBOAT_ORDERS`
+    #[schemars(range(min = 1, max = MAX_ORDERS))]
+    orders: At<u64>,
+    /// Time limit [default: 60s]
+    #[serde(default)]
+    within: Within,
+}
+
+impl fmt::Display for Drive {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "place {} with a command", count(*self.orders, "order"))
+    }
+}
+
+impl Action for Drive {
+    const NEEDS_ONE_ACCOUNT: bool = true;
+
+    fn check(&self, scope: &mut Scope) -> Result<()> {
+        self.orders.in_range(1..=MAX_ORDERS, "orders")?;
+        check_command(&self.command, "./place-orders.sh")?;
+        scope.need_delivery()
+    }
+
+    async fn run(&self, context: &DrillContext<'_>) -> Outcome {
+        context
+            .drive_orders(&self.command, *self.orders, *self.within)
+            .await
+    }
+}

@@ -1,0 +1,74 @@
+//! Finds IDs in payloads, headers, requests and lines of output.
+
+use std::collections::BTreeSet;
+
+use aho_corasick::AhoCorasick;
+
+/// An ID of this length can directly follow letters, as in a binary format. A shorter one would occur there by chance.
+const LONG_ID: usize = 10;
+/// Shorter words of a message say too little about it.
+const MIN_WORD: usize = 5;
+
+/// Searches for many IDs at once.
+#[derive(Debug)]
+pub(crate) struct IdSearch {
+    ids: Vec<String>,
+    /// Not set if the IDs exceed its limits, which no report of a test reaches.
+    automaton: Option<AhoCorasick>,
+}
+
+impl IdSearch {
+    pub(crate) fn new<'i>(ids: impl IntoIterator<Item = &'i String>) -> Self {
+        let ids = Vec::from_iter(ids.into_iter().filter(|id| !id.is_empty()).cloned());
+        Self {
+            automaton: AhoCorasick::new(&ids).ok(),
+            ids,
+        }
+    }
+
+    /// Returns the IDs that occur as a whole: `order-1` is not in `order-17`.
+    pub(crate) fn find(&self, bytes: &[u8]) -> BTreeSet<&str> {
+        let matches = self
+            .automaton
+            .iter()
+            .flat_map(|automaton| automaton.find_overlapping_iter(bytes));
+        let whole = matches.filter(|found| {
+            let id = &bytes[found.range()];
+            let continues = |edge: u8, neighbor: Option<&u8>| {
+                neighbor.is_some_and(|neighbor| {
+                    let are_digits = edge.is_ascii_digit() && neighbor.is_ascii_digit();
+                    are_digits || (id.len() < LONG_ID && neighbor.is_ascii_alphanumeric())
+                })
+            };
+            !continues(id[0], bytes[..found.start()].last())
+                && !continues(id[id.len() - 1], bytes.get(found.end()))
+        });
+        whole
+            .map(|found| self.ids[found.pattern().as_usize()].as_str())
+            .collect()
+    }
+}
+
+/// Returns the words of a message that could be its ID.
+pub(crate) fn words_of(bytes: &[u8]) -> impl Iterator<Item = String> {
+    let words = bytes.split(|byte| !byte.is_ascii_alphanumeric() && !b"-_".contains(byte));
+    words
+        .filter(|word| word.len() >= MIN_WORD)
+        .map(super::frames::text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[rstest::rstest]
+    #[case(br#"{"args": ["order-17"]}"#, &["order-17"])]
+    #[case(b"order-1, order-17", &["order-1", "order-17"])]
+    #[case(b"order-170 reorder-1", &[])]
+    #[case(b"\x0a\x0a0003-k3f9x2\x04", &["0003-k3f9x"])]
+    #[case(b"10003-k3f9x", &[])]
+    fn finds_only_whole_ids(#[case] bytes: &[u8], #[case] expected: &[&str]) {
+        let ids = ["order-1", "order-17", "0003-k3f9x", ""].map(String::from);
+        assert_eq!(Vec::from_iter(IdSearch::new(&ids).find(bytes)), expected);
+    }
+}

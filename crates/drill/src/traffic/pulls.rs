@@ -1,0 +1,101 @@
+//! What an application asks of its consumers, as far as that explains a stall or a redelivery.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use serde_json::{Map, Value};
+
+use super::frames::{Message, number, text};
+use crate::history::{AppConsumer, PullState};
+use crate::model::ConsumerRules;
+
+/// Beyond this number of consumers, all are forgotten.
+const MAX_CONSUMERS: usize = 256;
+const HEARTBEAT: u16 = 100;
+
+#[derive(Debug, Default)]
+pub(crate) struct Pulls {
+    newest: HashMap<AppConsumer, Pull>,
+    /// The `ack_wait` that it has requested together with a `backoff`. Servers replace it without a warning.
+    pub(crate) overridden_ack_wait: Option<Duration>,
+}
+
+#[derive(Debug)]
+struct Pull {
+    reply: Box<[u8]>,
+    request: Box<[u8]>,
+    status: Option<u16>,
+    is_before_reconnect: bool,
+}
+
+impl Pulls {
+    pub(super) fn send(&mut self, message: &Message<'_>) {
+        if !message.subject.starts_with(b"$JS.") {
+            return;
+        }
+        let subject = text(message.subject);
+        let Some((_, operation)) = subject.split_once(".API.CONSUMER.") else {
+            return;
+        };
+        let pulled = operation
+            .strip_prefix("MSG.NEXT.")
+            .and_then(|names| names.split_once('.'));
+        if let Some(((stream, name), reply)) = pulled.zip(message.reply) {
+            if self.newest.len() >= MAX_CONSUMERS {
+                self.newest.clear();
+            }
+            let pull = Pull {
+                reply: reply.into(),
+                request: message.payload[..message.payload.len().min(1024)].into(),
+                status: None,
+                is_before_reconnect: false,
+            };
+            self.newest.insert(AppConsumer::new(stream, name), pull);
+        } else if let Some(Value::Object(config)) = parse(message.payload).get("config") {
+            let rules = ConsumerRules(config);
+            let requested = rules.first_backoff().and(rules.limit("ack_wait"));
+            self.overridden_ack_wait = self
+                .overridden_ack_wait
+                .max(requested.map(Duration::from_nanos));
+        }
+    }
+
+    pub(super) fn receive(&mut self, message: &Message<'_>) {
+        let status = message
+            .headers
+            .strip_prefix(b"NATS/1.0 ")
+            .and_then(|rest| number(rest.get(..3)?));
+        if let Some(status) = status.filter(|status| *status != HEARTBEAT) {
+            for pull in self
+                .newest
+                .values_mut()
+                .filter(|pull| *pull.reply == *message.subject)
+            {
+                pull.status = Some(status);
+            }
+        }
+    }
+
+    pub(super) fn reconnect(&mut self) {
+        for pull in self.newest.values_mut() {
+            pull.is_before_reconnect = true;
+        }
+    }
+
+    /// Returns nothing if the last pull request of a consumer is not remarkable.
+    pub(crate) fn state(&self, consumer: &AppConsumer) -> Option<PullState> {
+        let pull = self.newest.get(consumer)?;
+        let request = parse(&pull.request);
+        let expires = ConsumerRules(&request).limit("expires").is_some()
+            || request.get("no_wait") == Some(&Value::Bool(true));
+        match pull.status {
+            Some(status) => Some(PullState::Status(status)),
+            None if pull.is_before_reconnect => Some(PullState::BeforeReconnect),
+            None => (!expires).then_some(PullState::WithoutExpiry),
+        }
+    }
+}
+
+fn parse(payload: &[u8]) -> Map<String, Value> {
+    serde_json::from_slice(payload).unwrap_or_default()
+}

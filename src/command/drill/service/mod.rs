@@ -1,0 +1,92 @@
+//! `drill service`: runs a service without a fault, and then under each fault that fits it.
+
+mod input;
+mod output;
+mod runs;
+
+use std::collections::BTreeSet;
+
+use lifeboat_harness::Runtime;
+
+use super::scenarios::find_binary;
+use crate::cli::DrillService;
+use crate::command::report_files::ReportFiles;
+use crate::command::{Failure, Outcome};
+use crate::environment::DrillSettings;
+use crate::exit::Exit;
+use crate::history::read_history;
+use crate::model::TestResult;
+use crate::service::{Obstacle, Profile, ServiceDrill, ServiceResults, Verdict};
+use runs::ServiceRunner;
+
+pub(crate) async fn run(options: DrillService) -> Outcome {
+    let server = find_binary(&options.server).await?;
+    let streams = input::read_streams(&options.definitions)?;
+    let reports = ReportFiles::create(&options.reports)?;
+    let directory = input::create_directory(options.out.as_deref())?;
+    let service = input::describe_service(&options, streams, &directory)?;
+    let runner = ServiceRunner {
+        service: &service,
+        directory: &directory,
+        settings: DrillSettings {
+            server,
+            runtime: Runtime::Process,
+            artifacts_root: directory.join("runs"),
+            seed: None,
+            offline: options.server.offline,
+        },
+        shows_progress: !options.no_progress,
+    };
+
+    let first = runner.run_without_fault().await?;
+    let history = read_history(&first.run.artifacts.join("history.jsonl"));
+    let profile = Profile::of(
+        &service,
+        &history.map_err(|error| Failure::new(Exit::Unexpected, error))?,
+    );
+    let are_requested = !options.fault.is_empty();
+    let (mut drills, mut untried) = (Vec::new(), Vec::new());
+    for drill in selected_faults(&options) {
+        match drill.obstacle(&service, &profile, are_requested) {
+            _ if first.verdict() != Verdict::Pass => {
+                untried.push((drill, Obstacle::FailsWithoutFault))
+            }
+            Some(obstacle) => untried.push((drill, obstacle)),
+            None => drills.push(drill),
+        }
+    }
+    // A service with an interface of its own usually has a fixed port for it, or an outbox that all instances share.
+    let is_single = options.port.is_some() || options.drive.is_some();
+    let jobs = options.jobs.map(usize::from).or(is_single.then_some(1));
+    let mut rows = vec![first];
+    rows.extend(runner.run_all(&drills, &profile, jobs).await?);
+    rows.sort_by_key(|row| row.drill);
+
+    let results = ServiceResults {
+        rows,
+        untried,
+        are_requested,
+        has_work: service.work.is_some(),
+        has_dependencies: !service.dependencies.is_empty(),
+        directory: directory.clone(),
+    };
+    output::write(&results, reports, options.json)?;
+    Ok(match results.result() {
+        TestResult::Pass => Exit::Done,
+        TestResult::Fail => Exit::Failed,
+        TestResult::Inconclusive => Exit::Inconclusive,
+    })
+}
+
+fn selected_faults(options: &DrillService) -> BTreeSet<ServiceDrill> {
+    let mut drills = BTreeSet::from_iter(options.fault.iter().copied());
+    if drills.is_empty() {
+        drills.extend(
+            ServiceDrill::ALL
+                .into_iter()
+                .filter(|drill| drill.is_default()),
+        );
+    }
+    drills.remove(&ServiceDrill::NoFault);
+    drills
+}

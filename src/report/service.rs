@@ -1,0 +1,262 @@
+//! Formats the results of `drill service`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use comfy_table::{ContentArrangement, Table};
+use lifeboat_archive::model::count;
+use serde_json::{Value, json};
+
+use super::json::RunOutput;
+use super::markdown::{code_block, escape, markdown_list, markdown_table};
+use super::{align_right, text_table};
+use crate::checker::MessageStory;
+use crate::model::{FindingKind, TestResult, quote_path};
+use crate::service::{DrillRow, Obstacle, ServiceDrill, ServiceResults, Verdict};
+
+const FORMAT: u64 = 1;
+pub(crate) const COLUMNS: [&str; 5] = ["fault", "result", "sent", "never done", "done twice"];
+
+/// Why a drill has not passed.
+pub(crate) struct Explanation<'r> {
+    pub(crate) drill: ServiceDrill,
+    pub(crate) cause: String,
+    pub(crate) story: Option<&'r MessageStory>,
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Pass => "pass",
+            Self::Fail => "FAIL",
+            Self::Inconclusive => "inconclusive",
+            Self::Missed => "incomplete",
+        })
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::FailsWithoutFault => f.write_str("The service has to pass without a fault first"),
+            Self::NoDependency => {
+                f.write_str("Name its database or HTTP service with --dependency")
+            }
+            Self::NoCalls => {
+                f.write_str("The service did not call the address in the variable of --dependency")
+            }
+            Self::NoWorker => f.write_str("The service acknowledges no messages of a stream"),
+            Self::NoPublishes => f.write_str("The service waits for no stream's acknowledgement"),
+            Self::NoKillCommand => f.write_str(
+                "SIGKILL does not reach a container; name the command that removes it with --kill",
+            ),
+            Self::LongAckWait(wait) => write!(
+                f,
+                "Slow work would have to outlast an ack_wait of {wait:?}; lower it, or name the fault with --fault"
+            ),
+            Self::TooFewNodes => f.write_str("That needs --nodes 3"),
+            Self::OneReplica(stream) => write!(
+                f,
+                "Stream {stream} has one replica, so it loses its messages with that disk"
+            ),
+        }
+    }
+}
+
+pub(crate) fn answer(results: &ServiceResults) -> String {
+    let drills = count(results.rows.len() as u64, "drill");
+    match (results.result(), results.count(Verdict::Inconclusive)) {
+        (TestResult::Pass, _) => format!(
+            "The service passed {}.",
+            count(results.count(Verdict::Pass) as u64, "drill")
+        ),
+        (TestResult::Fail, _) => format!(
+            "The service failed {} of {drills}.",
+            results.count(Verdict::Fail)
+        ),
+        (TestResult::Inconclusive, 0) => {
+            String::from("Not all faults that you named could be tried.")
+        }
+        (TestResult::Inconclusive, inconclusive) => {
+            format!("The result is unknown in {inconclusive} of {drills}.")
+        }
+    }
+}
+
+pub(crate) fn cells(row: &DrillRow) -> [String; 5] {
+    let unknown = || String::from("?");
+    let is_counted = row.delivery.orders > 0 && row.verdict() != Verdict::Inconclusive;
+    [
+        row.drill.name().to_owned(),
+        row.verdict().to_string(),
+        row.delivery.orders.to_string(),
+        if is_counted {
+            row.never_done().to_string()
+        } else {
+            unknown()
+        },
+        row.done_twice()
+            .filter(|_| is_counted)
+            .map_or_else(unknown, |count| count.to_string()),
+    ]
+}
+
+/// An exit explains what the service then did not do. A lost order matters more, because a supervisor would not bring it back.
+pub(crate) fn explain(row: &DrillRow) -> Option<Explanation<'_>> {
+    let first = row
+        .objections()
+        .next()
+        .filter(|_| row.verdict() != Verdict::Missed)?;
+    let story = row.delivery.story.as_ref();
+    let is_exit = first.kind == FindingKind::AppExited && row.never_done() == row.delivery.waiting;
+    let cause = match story {
+        _ if is_exit && row.drill != ServiceDrill::NoFault => format!(
+            "{}. If a supervisor starts it again, pass --restart",
+            first.text
+        ),
+        Some(story) if !is_exit => story.cause.clone(),
+        Some(_) | None => first.text.clone(),
+    };
+    Some(Explanation {
+        drill: row.drill,
+        cause,
+        story,
+    })
+}
+
+/// What was not tried or not checked, with each reason once.
+pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
+    let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (drill, obstacle) in &results.untried {
+        by_reason
+            .entry(obstacle.to_string())
+            .or_default()
+            .push(drill.name());
+    }
+    let has_crash = results
+        .rows
+        .iter()
+        .any(|row| row.drill == ServiceDrill::Crash);
+    if has_crash && !results.has_dependencies {
+        by_reason
+            .entry(Obstacle::NoDependency.to_string())
+            .or_default()
+            .push("a crash during the work");
+    }
+    let mut lines = Vec::from_iter(by_reason.iter().map(|(reason, drills)| {
+        if *reason == Obstacle::FailsWithoutFault.to_string() {
+            format!("No fault was tried. {reason}.")
+        } else {
+            format!("Not tried: {}. {reason}.", drills.join(", "))
+        }
+    }));
+    for row in &results.rows {
+        let name = row.drill.name();
+        lines.extend(
+            row.delivery
+                .missed_faults
+                .iter()
+                .take(1)
+                .map(|reason| format!("Not tried in {name}: {reason}.")),
+        );
+        let exits = row.run.report.findings.iter().filter(|finding| {
+            finding.kind == FindingKind::AppExited && finding.result == TestResult::Pass
+        });
+        lines.extend(exits.map(|finding| format!("In {name}: {}", finding.text)));
+    }
+    if !results.has_work {
+        lines.push(String::from("Not checked: the work itself. Without --work, a service that omits or repeats it can pass."));
+    }
+    lines
+}
+
+fn table(results: &ServiceResults) -> Table {
+    let mut table = text_table();
+    table
+        .set_content_arrangement(ContentArrangement::Disabled)
+        .set_header(COLUMNS);
+    table.add_rows(results.rows.iter().map(cells));
+    align_right(&mut table, 2..COLUMNS.len());
+    for column in table.column_iter_mut() {
+        column.set_padding((0, 2));
+    }
+    table
+}
+
+pub(crate) fn text(results: &ServiceResults) -> String {
+    let mut paragraphs = vec![answer(results), table(results).trim_fmt()];
+    for Explanation {
+        drill,
+        cause,
+        story,
+    } in results.rows.iter().filter_map(explain)
+    {
+        let moments = story.map(MessageStory::lines).unwrap_or_default();
+        let lines = Vec::from_iter(moments.iter().map(|line| format!("\n  {line}")));
+        paragraphs.push(format!("{}: {cause}.{}", drill.name(), lines.concat()));
+    }
+    paragraphs.extend(Some(gaps(results).join("\n")).filter(|text| !text.is_empty()));
+    let mut places = vec![format!(
+        "report: {}",
+        results.directory.join("report.html").display()
+    )];
+    if let Some(explanation) = results.rows.iter().find_map(explain) {
+        let scenario = results
+            .directory
+            .join(format!("{}.toml", explanation.drill.name()));
+        places.push(format!(
+            "repeat it: lifeboat drill run {}",
+            quote_path(&scenario)
+        ));
+    }
+    paragraphs.push(places.join("\n"));
+    paragraphs.join("\n\n")
+}
+
+pub(crate) fn markdown(results: &ServiceResults) -> String {
+    let mut parts = vec![
+        format!("### Lifeboat: {}", answer(results)),
+        markdown_table(&table(results)),
+    ];
+    for Explanation {
+        drill,
+        cause,
+        story,
+    } in results.rows.iter().filter_map(explain)
+    {
+        parts.push(format!("**{}**: {}.", drill.name(), escape(&cause)));
+        let lines = story
+            .map(MessageStory::lines)
+            .filter(|lines| !lines.is_empty());
+        parts.extend(lines.map(|lines| code_block("text", &lines.join("\n"))));
+    }
+    parts.extend(markdown_list(&gaps(results)));
+    parts.join("\n\n") + "\n"
+}
+
+pub(crate) fn json(results: &ServiceResults) -> Value {
+    let drills = results.rows.iter().map(|row| {
+        json!({
+            "fault": row.drill.name(),
+            "result": row.verdict().to_string().to_lowercase(),
+            "sent": row.delivery.orders,
+            "never_done": row.never_done(),
+            "done_twice": row.done_twice(),
+            "cause": explain(row).map(|explanation| explanation.cause),
+            "run": RunOutput::new(&row.run),
+        })
+    });
+    let untried = results
+        .untried
+        .iter()
+        .map(|(drill, obstacle)| json!({ "fault": drill.name(), "reason": obstacle.to_string() }));
+    json!({
+        "format": FORMAT,
+        "lifeboat": lifeboat_archive::release::version(),
+        "result": results.result(),
+        "drills": Vec::from_iter(drills),
+        "not_tried": Vec::from_iter(untried),
+        "notes": gaps(results),
+        "directory": results.directory.to_string_lossy(),
+    })
+}

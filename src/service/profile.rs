@@ -1,0 +1,103 @@
+//! What a service does without a fault. It decides which faults can hit the service, and how many orders they need.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_check::model::{ConsumerRules, is_bucket};
+
+use super::scenario::Service;
+use crate::history::{AppEvent, Event, PublishOutcome, SENDER, TimedEvent};
+
+#[derive(Debug, Default)]
+pub(crate) struct Profile {
+    /// Whether it reads a consumer of a stream that is not a bucket.
+    pub(super) has_worker: bool,
+    pub(super) acknowledges: bool,
+    /// Whether it, or the command that drives it, publishes to a stream.
+    pub(super) publishes: bool,
+    pub(super) has_acknowledged_publishes: bool,
+    /// The same for the service alone.
+    pub(super) forwards: bool,
+    /// The calls to dependencies for each message.
+    pub(super) calls: u64,
+    /// The longest one.
+    pub(super) ack_wait: Duration,
+    pub(super) time_of_message: Duration,
+    pub(super) unreplicated_stream: Option<String>,
+}
+
+impl Profile {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other events show nothing about the work"
+    )]
+    pub(crate) fn of(service: &Service, history: &[TimedEvent]) -> Self {
+        let mut profile = Self::default();
+        let (mut deliveries, mut calls) = (0_u64, 0);
+        let mut single = BTreeSet::from_iter(
+            service
+                .streams
+                .iter()
+                .filter(|stream| stream.replicas == 1)
+                .map(|stream| &stream.name),
+        );
+        let mut acks_us = Vec::new();
+        for timed in history {
+            let Event::App { app, what } = &timed.event else {
+                continue;
+            };
+            match what {
+                AppEvent::Delivered(delivery) if !is_bucket(&delivery.consumer.stream) => {
+                    deliveries += 1
+                }
+                AppEvent::Acked(ack) if ack.is_final => acks_us.push(timed.at_us),
+                AppEvent::Sent(_) => profile.publishes = true,
+                AppEvent::Published(publish) => {
+                    if let PublishOutcome::Acknowledged(_) = &publish.outcome {
+                        profile.has_acknowledged_publishes |= app != SENDER;
+                        profile.forwards |= app == Service::APP;
+                    }
+                }
+                AppEvent::ConsumerFound(_, rules) if rules.acks_each => {
+                    let config = rules.config.clone().unwrap_or_default();
+                    let is_known = rules.config.is_some() || rules.is_ephemeral;
+                    profile.ack_wait = profile.ack_wait.max(if is_known {
+                        ConsumerRules(&config).ack_wait()
+                    } else {
+                        Duration::ZERO
+                    });
+                }
+                AppEvent::StreamFound { stream, config }
+                    if StreamConfig::of(config).stated_replicas() <= Some(1) =>
+                {
+                    drop(single.insert(stream))
+                }
+                AppEvent::CallsCounted(count) => calls = *count,
+                _ => {}
+            }
+        }
+        profile.has_worker = deliveries > 0;
+        profile.acknowledges = !acks_us.is_empty();
+        profile.publishes |= profile.has_acknowledged_publishes;
+        // The first message also opens connections, so this rounds down. A batch needs less than one call for each.
+        profile.calls = if calls < deliveries {
+            calls.min(1)
+        } else {
+            calls / deliveries.max(1)
+        };
+        profile.time_of_message = median_gap(&acks_us);
+        profile.unreplicated_stream = single.first().map(|name| (*name).clone());
+        profile
+    }
+}
+
+fn median_gap(times_us: &[u64]) -> Duration {
+    let mut gaps = Vec::from_iter(
+        times_us
+            .windows(2)
+            .map(|pair| pair[1].saturating_sub(pair[0])),
+    );
+    gaps.sort_unstable();
+    Duration::from_micros(gaps.get(gaps.len() / 2).copied().unwrap_or(0))
+}

@@ -1,0 +1,1 @@
+"""Small services with known mistakes, for `lifeboat drill service`."""

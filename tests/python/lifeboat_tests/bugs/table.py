@@ -1,0 +1,48 @@
+"""The fault that has to find each mistake, and the words that name its cause."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Bug:
+    service: str
+    fault: str
+    # Not set for a mistake that no fault shows.
+    cause: str | None
+    options: tuple[str, ...] = ()
+    # Whether its work is bills. Otherwise it publishes invoices.
+    bills: bool = True
+    send: str = 'orders.new={"order": "{id}"}'
+
+
+ONCE = ("--delivery", "exactly-once")
+EARLY = "before the work"
+
+PUBLISHED = [
+    Bug("acknowledges-on-hand-over", "failed-work", EARLY, ONCE),
+    Bug("backoff-cuts-deadline", "backlog", "backoff replaces ack_wait"),
+    Bug("acknowledges-buffered-messages", "crash", EARLY),
+    Bug("reads-abandoned-connection", "outage", "not reconnect", ("--outage", "4s")),
+    Bug("acknowledges-before-sink", "failed-work", EARLY),
+    Bug("acts-in-background", "crash", EARLY),
+    Bug("forgets-dead-letters", "poison-message", None),
+    Bug("scaler-ignores-redeliveries", "crash", "takes no messages"),
+    Bug("stops-pulling-after-deployment", "deployment", "deleted its own consumer"),
+    Bug("keeps-stale-cache", "disconnect", "watch again", send="$KV.settings.{id}=on"),
+    Bug("never-acknowledges", "none", "never acknowledged"),
+    Bug("repeats-batch-after-restart", "crash", "idempotent dependency", ONCE),
+    Bug("exits-after-failed-publish", "lost-publish", "not repeat it", bills=False),
+    Bug("forgets-failed-publish", "lost-publish", "not repeat it", bills=False),
+    Bug("never-renews-pull", "disconnect", "no pull request since"),
+]
+
+OTHERS = [
+    Bug("prefetches-too-much", "backlog", "more messages than it can finish"),
+    Bug("retries-for-ever", "poison-message", "has stopped the others"),
+    Bug("acknowledges-before-publish", "crash", "onward message", bills=False),
+    Bug("sends-no-progress", "slow-job", "outlasted the ack_wait", ONCE),
+    Bug("reorders-after-failure", "failed-work", "after a later one", ("--ordered",)),
+    Bug("keeps-deleted-consumer", "deleted-consumer", "not create it again"),
+]
