@@ -71,7 +71,7 @@ impl Profile {
                 AppEvent::StreamFound { stream, config }
                     if StreamConfig::of(config).stated_replicas() <= Some(1) =>
                 {
-                    drop(single.insert(stream))
+                    single.insert(stream);
                 }
                 AppEvent::CallsCounted(count) => calls = *count,
                 _ => {}

@@ -25,6 +25,7 @@ mod results;
 mod runbooks;
 mod scripts;
 mod server_config;
+mod service;
 mod skipped;
 mod stdio;
 mod workloads;

@@ -46,6 +46,9 @@ fn lost_messages_fail_the_test() {
 #[case::workers("test_workers")]
 #[case::own_streams("test_own_streams")]
 #[case::plugin("test_plugin")]
+#[case::reports("test_reports")]
+#[ignore = "slow"]
+#[case::service_faults("test_service_faults")]
 fn services_are_judged(#[case] module: &str) {
     let arguments = format!("-p pytester --pyargs lifeboat_tests.service.{module}");
     output_of(&mut pytest(&Project::new(), &arguments), 0);

@@ -39,6 +39,11 @@ async def test_loses():
         await lose_orders(drill)
         pytest.fail("own assertion")
 """
+SKIPPED_TEST = """
+@pytest.mark.lifeboat(expect={"min_acknowledged": 1})
+def test_skipped(lifeboat_sync_drill):
+    pytest.skip("not today")
+"""
 LOSS = "*lacks 200 acknowledged messages*"
 
 
@@ -62,6 +67,10 @@ def run(suite: pytest.Pytester, tests: str, *options: str) -> pytest.RunResult:
 
 def test_idle_test_and_stopped_node_pass(suite: pytest.Pytester) -> None:
     run(suite, QUIET_TESTS).assert_outcomes(passed=2)
+
+
+def test_skipped_test_is_not_checked(suite: pytest.Pytester) -> None:
+    run(suite, SKIPPED_TEST).assert_outcomes(skipped=1)
 
 
 def test_module_has_one_cluster_for_each_version(suite: pytest.Pytester) -> None:

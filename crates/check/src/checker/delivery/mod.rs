@@ -58,7 +58,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
         if index.service.stall.is_some() && problems.count(Harm::Waiting) == 0 {
             report.drill().not_checked("`wait_consumed` gave up on the workers, although they have acknowledged each message once; check that they still run, and that their consumers exist");
         }
-        wording::add_findings(&problems, expected, report);
+        wording::add_findings(&problems, expected, &index.service, report);
     }
     Some(DeliveryMetrics::of(&service, &problems))
 }

@@ -4,16 +4,15 @@ use std::fmt;
 
 use super::problem::{Cause, Example, Harm, Problem, Problems};
 use crate::checker::draft::Draft;
+use crate::checker::index::ServiceIndex;
 use crate::history::{DeliveryGuarantee, PullState};
 use crate::model::FindingKind;
 use lifeboat_archive::model::count;
 
-const ACCEPTED_HINT: &str =
-    "If your service reports such a failure to its caller, pass the other messages to `accepted`";
-
 pub(super) fn add_findings(
     problems: &Problems<'_>,
     expected: DeliveryGuarantee,
+    index: &ServiceIndex<'_>,
     report: &mut Draft,
 ) {
     let allows_repeats = expected == DeliveryGuarantee::AtLeastOnce;
@@ -22,7 +21,10 @@ pub(super) fn add_findings(
             Some(example) => report.about(example.part.clone()),
             None => report.drill(),
         };
-        let text = problem.to_string();
+        let text = match problem.cause.hint_for_tests().filter(|_| !index.has_orders) {
+            Some(hint) => format!("{problem}. {hint}"),
+            None => problem.to_string(),
+        };
         if let Some(kind) = problem.harm.failure(expected) {
             out.fail(kind, &text);
         } else if problem.harm == Harm::Unselected {
@@ -31,6 +33,20 @@ pub(super) fn add_findings(
             || (problem.harm == Harm::PossibleRepeat && !allows_repeats)
         {
             out.not_checked(&text);
+        }
+    }
+}
+
+impl Cause<'_> {
+    /// How a test that makes its own reports can show that the service is right.
+    fn hint_for_tests(&self) -> Option<&'static str> {
+        if matches!(self, Self::NoRetry { .. } | Self::TooFewRetries { .. }) {
+            Some(
+                "If your service reports such a failure to its caller, pass the other messages to `accepted`",
+            )
+        } else {
+            (*self == Self::Terminated)
+                .then_some("If the message is invalid, include it in `processed`")
         }
     }
 }
@@ -86,9 +102,9 @@ impl fmt::Display for Cause<'_> {
             Self::NoAckRequested => write!(f, "The client published without asking for an acknowledgement. \
                 Use the publish of JetStream, wait for its acknowledgement, and retry after an error"),
             Self::NoRetry { error } => write!(f, "The publish failed ({error}), and the client did not repeat it. \
-                Check the result of each publish, also of an asynchronous one, and retry with the same Nats-Msg-Id. {ACCEPTED_HINT}"),
+                Check the result of each publish, also of an asynchronous one, and retry with the same Nats-Msg-Id"),
             Self::TooFewRetries { error } => write!(f, "Every attempt of the publish failed ({error}), and the client stopped. \
-                Check the result of each publish, and retry for longer: an election can take ten seconds. {ACCEPTED_HINT}"),
+                Check the result of each publish, and retry for longer: an election can take ten seconds"),
             Self::NeverSent => write!(f, "The service accepted messages that it never sent to a stream: a subject was wrong, or a closed connection lost its buffer. \
                 Accept a message only after the stream has acknowledged it"),
             Self::NoStream { subject } => write!(f, "No stream listens on {}. Correct the subject, and check the result of each publish", subject.escape_debug()),
@@ -148,8 +164,7 @@ impl fmt::Display for Cause<'_> {
                 Acknowledge each message after its work, also if it is a repeat"),
             Self::StoppedFetching => write!(f, "The worker takes no messages. Check that it runs, and let its loop continue after a timeout or an error"),
             Self::NotAwaited => write!(f, "The worker ended before it had finished. Call `wait_consumed` while your service runs"),
-            Self::Terminated => write!(f, "The worker terminated the delivery. After a temporary error, respond with a NAK instead. \
-                If the message is invalid, include it in `processed`"),
+            Self::Terminated => write!(f, "The worker terminated the delivery. After a temporary error, respond with a NAK instead"),
             Self::MaxDeliver(limit) => write!(f, "The consumer reached its max_deliver of {limit}. \
                 Raise or remove that limit, because a lost delivery counts too"),
             Self::AckPolicy(policy) => write!(f, "With the ack_policy {policy}, the consumer does not repeat a lost delivery. Use the policy explicit"),
@@ -163,7 +178,7 @@ impl fmt::Display for Cause<'_> {
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
                 Make the worker idempotent: store the message's ID with its result, and skip known IDs"),
             Self::RepeatedInReport => write!(f, "The consumer delivered the message only once, so the worker has repeated a call itself, or the report has too many items. \
-                Report each piece of work once; with several workers, name the `consumer` in `processed`"),
+                Report each piece of work once; with several workers, report the work of each `consumer` separately"),
             Self::EqualPayloads => write!(f, "Several messages have the same payload, so a repeat looks like another message. \
                 Set a Nats-Msg-Id that all attempts share, and give each message of the test its own payload"),
             Self::Unseen => write!(f, "The publish got no acknowledgement, and the stream can have stored and removed the message. \

@@ -29,7 +29,7 @@ pub(crate) use events::{
     SentMessage, UnknownPublish,
 };
 pub(crate) use outside::LAG_US;
-pub(crate) use service::{Attempt, WorkReport};
+pub(crate) use service::{Attempt, ServiceIndex, WorkReport};
 pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
@@ -40,7 +40,6 @@ use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
 use lifeboat_archive::model::ConsumerPosition;
 use power::PowerIndex;
-use service::ServiceIndex;
 
 /// The index of a whole history.
 #[derive(Debug, Default)]
