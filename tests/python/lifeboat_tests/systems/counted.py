@@ -117,7 +117,9 @@ async def finish(shop: Plain, stream: str, jobs: set[str]) -> None:
 
     async def next_job() -> None:
         subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.worker"
-        await shop.client.publish(subject, b'{"batch":1,"no_wait":true}', inbox.subject)
+        # A waiting pull takes the first job before the recovery counts it.
+        request = b'{"batch":1,"expires":500000000}'
+        await shop.client.publish(subject, request, inbox.subject)
         job = await inbox.next_msg(1)
         assert job.reply
         await job.ack_sync()

@@ -60,7 +60,7 @@ impl Inquest<'_> {
 
         if model.meaning == Meaning::Jobs {
             let work = Work::of(self.source, self.snapshot, self.before)?
-                .without_later_jobs(self.republished_and_gone);
+                .with_republished(self.republished_and_gone, &rest);
             let waiting = work.find_waiting_on_disks(&rest, self.all_sources);
             let unfinished = work.find_unfinished(&waiting)?;
             if self.source.kind != SourceKind::Replaced {

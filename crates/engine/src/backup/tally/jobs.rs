@@ -68,9 +68,14 @@ impl<'a> Work<'a> {
         })
     }
 
-    /// Republished jobs have later sequences, but their deliveries are those of the source.
-    pub(super) fn without_later_jobs(mut self, republished: u64) -> Self {
-        self.later_jobs = self.later_jobs.saturating_sub(republished);
+    /// Republished jobs have later sequences, but their deliveries are those of the source. If they account for every absent
+    /// job, the deliveries are theirs, because the later jobs had left the queue before.
+    pub(super) fn with_republished(mut self, gone: u64, absent: &Sequences) -> Self {
+        self.later_jobs = if gone >= absent.len() {
+            0
+        } else {
+            self.later_jobs.saturating_sub(gone)
+        };
         self
     }
 
