@@ -253,17 +253,29 @@ async fn sigterm_keeps_the_logs() {
     assert_eq!(glob::glob(logs.to_str().unwrap()).unwrap().count(), 1);
 }
 
-/// Only Linux shows who owns a socket, so the addresses must not depend on that.
-#[tokio::test]
-async fn the_address_needs_its_password() {
-    let mut lab = Lab::spawn();
-    let started = lab.request(&start_request());
-    let (_, address) = started["url"].as_str().unwrap().split_once('@').unwrap();
-    let refused = async_nats::connect(address).await.unwrap_err();
-    assert_eq!(
-        refused.kind(),
-        async_nats::ConnectErrorKind::AuthorizationViolation
-    );
-    drop(lab.process.stdin.take());
-    assert_eq!(lab.exit().await, 11);
+mod needs_root {
+    use std::os::unix::process::CommandExt as _;
+    use std::process::Command;
+
+    use super::{Lab, start_request};
+
+    const NOBODY: u32 = 65534;
+    const CLIENT: &str = r#"exec 3<>"/dev/tcp/$0"; printf 'CONNECT {"verbose":false}\r\nPING\r\n' >&3; timeout 30 head -n 2 <&3"#;
+
+    #[tokio::test]
+    async fn other_users_need_the_password_of_the_address() {
+        let mut lab = Lab::spawn();
+        let started = lab.request(&start_request());
+        let (_, address) = started["url"].as_str().unwrap().split_once('@').unwrap();
+        for (user, response) in [(0, "PONG"), (NOBODY, "Authorization Violation")] {
+            let mut client = Command::new("bash");
+            client
+                .args(["-c", CLIENT, &address.replace(':', "/")])
+                .uid(user);
+            let output = String::from_utf8(client.output().unwrap().stdout).unwrap();
+            assert!(output.contains(response), "{output}");
+        }
+        drop(lab.process.stdin.take());
+        assert_eq!(lab.exit().await, 11);
+    }
 }
