@@ -13,9 +13,8 @@ use crate::spec::{Dependency, OrderTemplate};
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("orders").required(true).args(["send", "drive"])))]
 #[command(after_help = r#"Example:
-  lifeboat drill service --run 'node worker.js' --definitions streams.json \
-      --send 'orders.new={"order": "{id}"}' --dependency DATABASE=127.0.0.1:5432 \
-      --work 'psql -Atc "select order_id from bills"' --delivery exactly-once"#)]
+  lifeboat drill service --run 'node worker.js' --send 'orders.new={"order": "{id}"}'
+  lifeboat drill service --run ./shop --drive ./order.sh --work 'cat bills.log' --dependency DB=127.0.0.1:5432"#)]
 pub(crate) struct DrillService {
     /// Shell command that starts your service; it has to connect to $NATS_URL
     #[arg(long, value_name = "COMMAND", value_parser = command)]
@@ -67,7 +66,7 @@ pub(crate) struct DrillService {
     pub nodes: u8,
     #[command(flatten)]
     pub server: ServerArgs,
-    /// Number of drills to run in parallel [default: 1 with --drive or --port, or else what this machine can take]
+    /// Number of drills to run in parallel [default: 1 with --port or if --drive calls an API, or else what this machine can take]
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// New or empty directory for the drills, their runs and the reports [default: a new one in lifeboat-runs]

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::description::Service;
 use super::profile::Profile;
-use super::scenario::Service;
 
 /// Slow work has to outlast `ack_wait`.
 const MAX_ACK_WAIT: Duration = Duration::from_secs(60);

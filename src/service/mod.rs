@@ -1,12 +1,13 @@
 //! The drills of `drill service`: which of them fit a service, their scenarios, and what their runs amount to. It does no input
 //! or output.
 
+mod description;
 mod drills;
 mod profile;
 mod results;
 mod scenario;
 
+pub(crate) use description::{DefinedStream, Orders, Service};
 pub(crate) use drills::{Obstacle, ServiceDrill};
 pub(crate) use profile::Profile;
 pub(crate) use results::{DrillRow, ServiceResults, Verdict};
-pub(crate) use scenario::{DefinedStream, Orders, Service};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_check::model::{ConsumerRules, is_bucket};
 
-use super::scenario::Service;
-use crate::history::{AppEvent, Event, PublishOutcome, SENDER, TimedEvent};
+use super::description::Service;
+use crate::history::{AppEvent, DRIVER, Event, PublishOutcome, SENDER, TimedEvent};
 
 #[derive(Debug, Default)]
 pub(crate) struct Profile {
@@ -19,6 +19,8 @@ pub(crate) struct Profile {
     pub(super) has_acknowledged_publishes: bool,
     /// The same for the service alone.
     pub(super) forwards: bool,
+    /// Whether the command that drives it stores the orders, as a task library does.
+    pub(super) driver_publishes: bool,
     /// The calls to dependencies for each message.
     pub(super) calls: u64,
     /// The longest one.
@@ -57,6 +59,7 @@ impl Profile {
                     if let PublishOutcome::Acknowledged(_) = &publish.outcome {
                         profile.has_acknowledged_publishes |= app != SENDER;
                         profile.forwards |= app == Service::APP;
+                        profile.driver_publishes |= app == DRIVER;
                     }
                 }
                 AppEvent::ConsumerFound(_, rules) if rules.acks_each => {

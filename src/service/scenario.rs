@@ -5,9 +5,10 @@ use std::time::Duration;
 use lifeboat_drill::Fault;
 use toml::Value;
 
+use super::description::{Orders, Service};
 use super::drills::ServiceDrill;
 use super::profile::Profile;
-use crate::spec::{Dependency, OrderTemplate};
+use crate::spec::OrderTemplate;
 
 /// Before the fault, and again after it.
 const FEW_ORDERS: u64 = 5;
@@ -20,41 +21,6 @@ const BACKLOG_ORDERS: std::ops::RangeInclusive<u64> = 20..=400;
 /// Without its dependencies slowed, a service gets about this much work as a backlog.
 const BACKLOG_TIME: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(5)..=Duration::from_secs(45);
-const CONTAINER_TOOLS: [&str; 4] = ["docker", "docker-compose", "podman", "podman-compose"];
-
-/// The service of a user, with paths as seen from the directory of its scenarios.
-#[derive(Debug, Clone)]
-pub(crate) struct Service {
-    pub(crate) command: String,
-    pub(crate) directory: String,
-    pub(crate) orders: Orders,
-    pub(crate) work: Option<String>,
-    pub(crate) dependencies: Vec<Dependency>,
-    pub(crate) is_exactly_once: bool,
-    pub(crate) is_ordered: bool,
-    pub(crate) definitions: Vec<String>,
-    pub(crate) streams: Vec<DefinedStream>,
-    pub(crate) port: Option<u16>,
-    pub(crate) kill: Option<String>,
-    pub(crate) restarts: bool,
-    pub(crate) allows_other_users: bool,
-    pub(crate) idle: Option<Duration>,
-    pub(crate) outage: Duration,
-    pub(crate) nodes: u8,
-}
-
-#[derive(Debug, Clone)]
-pub(crate) enum Orders {
-    Sent(Vec<OrderTemplate>),
-    Driven(String),
-}
-
-#[derive(Debug, Clone)]
-pub(crate) struct DefinedStream {
-    pub(crate) name: String,
-    pub(crate) replicas: u64,
-    pub(crate) consumers: Vec<String>,
-}
 
 /// One fault of a drill, with its own orders.
 struct Round {
@@ -64,15 +30,10 @@ struct Round {
 }
 
 impl Service {
-    pub(super) const APP: &str = "service";
-
-    /// SIGKILL would end only the client of the container engine.
-    pub(super) fn needs_kill_command(&self) -> bool {
-        let mut programs = self
-            .command
-            .split_whitespace()
-            .filter_map(|word| word.rsplit('/').next());
-        self.kill.is_none() && programs.any(|program| CONTAINER_TOOLS.contains(&program))
+    /// A service with an interface of its own usually has a fixed port for it, or an outbox that all instances share.
+    pub(crate) fn runs_alone(&self, profile: &Profile) -> bool {
+        let has_interface = matches!(self.orders, Orders::Driven(_)) && !profile.driver_publishes;
+        self.port.is_some() || has_interface
     }
 
     pub(crate) fn scenario(&self, drill: ServiceDrill, profile: &Profile) -> String {

@@ -12,6 +12,7 @@ use super::apps::{App, proxy_login};
 use super::commands::Launch;
 use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
+use super::supervision::supervise;
 use crate::history::{AppEvent, InstanceChange, InstanceEvent};
 use crate::spec::AppSpec;
 
@@ -150,10 +151,15 @@ impl DrillContext<'_> {
             AppEvent::Started(spec.roles)
         });
         let owner = Arc::downgrade(app);
-        app.instances().supervise(command, port, move |reason| {
-            if let Some(app) = owner.upgrade() {
-                record_exit(&app, instance, reason);
-            }
+        app.instances().add(command.group(), port, |request| {
+            tokio::spawn(async move {
+                if let Some(reason) = supervise(command, request).await
+                    && let Some(app) = owner.upgrade()
+                    && app.instances().remove(instance)
+                {
+                    record_exit(&app, instance, reason);
+                }
+            })
         });
         Ok(instance)
     }

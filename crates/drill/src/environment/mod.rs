@@ -40,6 +40,7 @@ mod state;
 mod step_error;
 mod stream_creation;
 mod stream_update;
+mod supervision;
 mod workload;
 
 pub use access_files::check_access;

@@ -55,9 +55,8 @@ pub(crate) async fn run(options: DrillService) -> Outcome {
             None => drills.push(drill),
         }
     }
-    // A service with an interface of its own usually has a fixed port for it, or an outbox that all instances share.
-    let is_single = options.port.is_some() || options.drive.is_some();
-    let jobs = options.jobs.map(usize::from).or(is_single.then_some(1));
+    let default_jobs = service.runs_alone(&profile).then_some(1);
+    let jobs = options.jobs.map(usize::from).or(default_jobs);
     let mut rows = vec![first];
     rows.extend(runner.run_all(&drills, &profile, jobs).await?);
     rows.sort_by_key(|row| row.drill);

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use lifeboat_wait::pause_for;
+use tokio::sync::Mutex;
 
 use super::super::init::files::{cannot, create};
 use crate::checker::Details;
@@ -74,17 +75,18 @@ impl ServiceRunner<'_> {
     ) -> Result<(), Failure> {
         let total = rows.len() + sources.len();
         let pool = ResourcePool::for_jobs(jobs);
-        let mut unfinished = BTreeSet::from_iter(sources.iter().map(|(drill, _)| *drill));
+        let unfinished = Mutex::new(BTreeSet::new());
         let mut running =
             FuturesUnordered::from_iter(sources.iter().map(async |(drill, source)| {
                 let _permit = pool.acquire(ResourceCost::of(&source.scenario)).await;
+                unfinished.lock().await.insert(*drill);
                 self.run(*drill, source).await
             }));
         loop {
             let row = tokio::select! {
                 row = running.next() => row,
                 () = pause_for(PROGRESS_INTERVAL), if self.shows_progress => {
-                    let names = Vec::from_iter(unfinished.iter().map(|drill| drill.name()));
+                    let names = Vec::from_iter(unfinished.lock().await.iter().map(|drill| drill.name()));
                     ui::status(&format!("waiting for {}", names.join(", ")));
                     continue;
                 }
@@ -92,7 +94,7 @@ impl ServiceRunner<'_> {
             let Some(row) = row.transpose()? else {
                 return Ok(());
             };
-            unfinished.remove(&row.drill);
+            unfinished.lock().await.remove(&row.drill);
             if is_final(&row) {
                 announce(&row, &format!("[{}/{total}] ", rows.len() + 1));
                 rows.push(row);

@@ -1,21 +1,14 @@
 //! The process groups of an application. It has two during a deployment.
 
+use std::sync::Weak;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use lifeboat_harness::observed::ProcessGroup;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::environment::commands::RunningCommand;
 use crate::environment::locked::Locked;
-
-/// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(10);
-/// The number of lines of the output that explain an exit.
-const LAST_LINES: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ending {
@@ -63,46 +56,28 @@ impl Instances {
         self.running.lock().last().map(|instance| instance.port)
     }
 
-    /// Watches the command of the announced instance. If it exits by itself, `on_exit` gets the reason.
-    pub(crate) fn supervise(
-        self: &Arc<Self>,
-        mut command: RunningCommand,
+    /// Adds the announced instance. `watch` starts its task, which gets the request to end it.
+    pub(crate) fn add(
+        &self,
+        group: Weak<ProcessGroup>,
         port: u16,
-        on_exit: impl FnOnce(String) + Send + 'static,
+        watch: impl FnOnce(oneshot::Receiver<Ending>) -> JoinHandle<()>,
     ) {
-        let number = self.newest.load(Ordering::Relaxed);
-        let (ending, ended) = oneshot::channel();
-        let group = command.group();
-        let instances = Arc::downgrade(self);
+        let (ending, request) = oneshot::channel();
+        // The lock keeps the task from removing the instance before it is in the list.
         let mut running = self.running.lock();
-        let task = tokio::spawn(async move {
-            let exit = tokio::select! {
-                biased;
-                exit = command.wait() => exit,
-                ending = ended => return match ending {
-                    Ok(Ending::Kill) => command.kill().await,
-                    Ok(Ending::Terminate) | Err(_) => drop(command.end(GRACE).await),
-                },
-            };
-            let status = exit.map_or_else(|error| error.to_string(), |status| status.to_string());
-            let lines = command.end(GRACE).await;
-            let is_own_exit = instances
-                .upgrade()
-                .is_some_and(|instances| !instances.take(|other| other == number).is_empty());
-            if is_own_exit {
-                on_exit(match &lines[lines.len().saturating_sub(LAST_LINES)..] {
-                    [] => format!("ended with {status}"),
-                    last => format!("ended with {status}; last output: {}", last.join(" | ")),
-                });
-            }
-        });
         running.push(Instance {
-            number,
+            number: self.newest.load(Ordering::Relaxed),
             port,
             group,
             ending,
-            task,
+            task: watch(request),
         });
+    }
+
+    /// Removes an instance that has exited. Returns `false` if the drill is ending it.
+    pub(crate) fn remove(&self, number: u32) -> bool {
+        !self.take(|other| other == number).is_empty()
     }
 
     /// Stops all processes at once, so that a crash hits them at an exact message.
