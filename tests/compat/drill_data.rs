@@ -226,6 +226,7 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case("result-4", "runbook", "fail", "user restore lacks the permission")]
 #[case("history-6", "confined", "inconclusive", "kept it from writing")]
 #[case("result-4", "service", "fail", "1 never stored")]
+#[case("result-5", "crash", "fail", "acknowledged it before the work")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
     #[case] drill: &str,
@@ -667,7 +668,7 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
     "{\"format\":7,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
-#[case::result("result.json", "{\"format\":5}", "report .")]
+#[case::result("result.json", "{\"format\":6}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
 #[case::matrix("matrix.json", "{\"format\":6,\"servers\":[],\"rows\":[]}", "report .")]
 #[case::earlier_matrix("matrix.json", "{\"format\":6}", "maintain merge . --against .")]
@@ -676,8 +677,8 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
     "{\"format\":6}",
     "maintain merge . --record record.json"
 )]
-#[case::runs("results.jsonl", "{\"format\":5}\n", "maintain merge .")]
-#[case::reported_runs("results.jsonl", "{\"format\":5}\n", "report .")]
+#[case::runs("results.jsonl", "{\"format\":6}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":6}\n", "report .")]
 #[case::exploration("exploration.json", "{\"format\":6}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
@@ -692,7 +693,6 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let format = match file {
         "history.jsonl" => 7,
         "restore-test.json" => 3,
-        "result.json" | "results.jsonl" => 5,
         _ => 6,
     };
     let unsupported = format!("unsupported format {format}");

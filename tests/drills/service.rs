@@ -9,10 +9,10 @@ use rstest::rstest;
 
 use crate::support::{Called, Lifeboat, root, run_python, spawn_until};
 
-const ORDER: &str = r#"orders.new={"order": "{id}"}"#;
+pub(super) const ORDER: &str = r#"orders.new={"order": "{id}"}"#;
 
 /// The command of a service that publishes an invoice for each order, and so needs no dependency.
-fn service(name: &str) -> String {
+pub(super) fn service(name: &str) -> String {
     let python = root().join("target/venv/bin/python");
     format!(
         "'{}' -m lifeboat_tests.bugs.services {name}",
@@ -101,7 +101,7 @@ fn service_uses_a_fixed_port_and_its_own_login() {
 }
 
 #[rstest]
-#[case::exit("echo no such module; exit 3", &[], 10, "exit status: 3; last output: no such module")]
+#[case::exit("echo no such module; exit 3", &[], 11, "exit status: 3; last output: no such module")]
 #[case::dependency("true", &["--dependency", "DATABASE=127.0.0.1:1"], 11, "cannot reach its dependency DATABASE")]
 #[case::work(&service("forgets-failed-publish fixed"), &["--work", "echo other"], 11, "printed no ID of this drill")]
 #[case::failed_work(&service("forgets-failed-publish fixed"), &["--work", "echo denied >&2; false"], 11, "denied")]

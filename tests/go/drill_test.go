@@ -109,6 +109,26 @@ expect = { lost = "nothing" }
 	expect(t, drill.Leader("ORDERS"), "n1")
 }
 
+// The command of the worker is in the variable WORKER.
+func TestServiceFaults(t *testing.T) {
+	for _, fault := range lifeboat.ServiceFaults {
+		if fault != "deployment" && fault != "crash-after-acknowledgement" {
+			continue
+		}
+		t.Run(fault, func(t *testing.T) {
+			worker := lifeboat.Fields{"name": "worker", "command": os.Getenv("WORKER")}
+			drill := lifeboat.Start(t, lifeboat.Config{
+				Expect:   lifeboat.Fields{"delivery": "at-least-once"},
+				Scenario: lifeboat.Fields{"app": []lifeboat.Fields{worker}},
+			})
+			drill.Send("orders.new", `{"order": "{id}"}`, 5)
+			drill.WaitConsumed()
+			drill.During(fault, func() { drill.Send("orders.new", `{"order": "{id}"}`, 20) })
+			drill.WaitConsumed()
+		})
+	}
+}
+
 func TestFailingLoss(t *testing.T) {
 	loseOrders(t, lifeboat.Start(t, oneNode))
 }

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use super::{files, root};
 
 /// What `tests/run --all` looks for on a machine.
-const NEEDS: [&str; 7] = [
+const NEEDS: [&str; 8] = [
     "browser",
     "containers",
     "go",
     "helm",
     "nats_cli",
+    "postgres",
     "root",
     "s3",
 ];

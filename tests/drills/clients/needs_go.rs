@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
+use super::super::service::service;
 use super::{LOSS, PARALLEL_TESTS, Project, output_of, shown_code};
 use crate::support::root;
 
@@ -102,4 +103,18 @@ async fn a_killed_runner_leaves_nothing() {
 #[case::mistaken("mistaken")]
 fn example_service_has_the_expected_results(#[case] arguments: &str) {
     Project::new().run_example_service("go", arguments);
+}
+
+#[rstest::rstest]
+#[case::faulty("acknowledges-before-publish", 1, "onward message")]
+#[case::fixed(
+    "acknowledges-before-publish fixed",
+    0,
+    "PASS: TestServiceFaults/crash"
+)]
+fn service_faults_hit_a_worker(#[case] name: &str, #[case] code: i32, #[case] text: &str) {
+    let project = Project::new();
+    let mut command = own_cases(&project, "^TestServiceFaults");
+    let output = output_of(command.env("WORKER", service(name)), code);
+    assert!(output.contains(text), "{output}");
 }

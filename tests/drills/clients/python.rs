@@ -68,9 +68,8 @@ fn example_service_has_the_expected_results(#[case] arguments: &str) {
 #[test]
 fn manual_shows_the_test_of_the_example() {
     let test = fs::read_to_string(root().join("examples/billing/python/test_shop.py")).unwrap();
-    for page in ["README.md", "docs/embed/service.md"] {
-        assert_eq!(shown_code(page, &["import "]).trim(), test.trim(), "{page}");
-    }
+    let shown = shown_code("docs/embed/service.md", &["import "]);
+    assert_eq!(shown.trim(), test.trim());
 }
 
 mod needs_containers {

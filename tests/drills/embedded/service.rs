@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use async_nats::Request;
-use lifeboat_drill::{DeliveryGuarantee, DrillResult, Fault, FindingKind, Result};
+use lifeboat_drill::{DeliveryGuarantee, DrillResult, Fault, FindingKind, Result, SERVICE_FAULTS};
 use tempfile::TempDir;
 
+use super::super::service::{ORDER, service};
 use super::typed::{connect, orders, quiet};
 
 async fn place_order(client: &async_nats::Client, id: Option<&str>) {
@@ -55,5 +56,38 @@ async fn retry_needs_a_message_id() -> Result {
         error.starts_with("stream ORDERS: 1 message was stored twice"),
         "{error}"
     );
+    Ok(())
+}
+
+#[rstest::rstest]
+#[case::faulty("acknowledges-before-publish", false)]
+#[case::fixed("acknowledges-before-publish fixed", true)]
+#[tokio::test]
+async fn crash_finds_an_early_acknowledgement(#[case] name: &str, #[case] passes: bool) -> Result {
+    let fault = Fault::CrashAfterAcknowledgement;
+    assert!(SERVICE_FAULTS.contains(&fault));
+    let artifacts = TempDir::new().unwrap();
+    let app = format!(
+        "[[app]]\nname = 'worker'\ncommand = {:?}\npublishes = false\nconsumes = false",
+        service(name)
+    );
+    let builder = quiet(&artifacts)
+        .nodes(3)
+        .min_acknowledged(1)
+        .toml(&app)
+        .expect_delivery(DeliveryGuarantee::AtLeastOnce);
+    let mut drill = builder.start().await?;
+    let (subject, payload) = ORDER.split_once('=').unwrap();
+    drill.send(subject, payload, 5).await?;
+    drill.wait_consumed().await?;
+    drill.begin_fault(&fault.to_string()).await?;
+    drill.send(subject, payload, 3).await?;
+    drill.end_fault().await?;
+    drill.wait_consumed().await?;
+    let result = drill.finish().await?;
+    let is_missing = |finding: &lifeboat_drill::Finding| finding.text.contains("onward message");
+    assert_eq!(result.findings().iter().any(is_missing), !passes);
+    let verdict = result.ensure_passed();
+    assert_eq!(verdict.is_ok(), passes, "{verdict:?}");
     Ok(())
 }

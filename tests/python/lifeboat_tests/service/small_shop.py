@@ -54,7 +54,7 @@ class Shop:
         result = await self.drill.finish(check=False)
         found = {name: result.json["delivery"][name] for name in counts}
         assert (result.result, found) == (verdict, counts), str(result)
-        assert text in str(result)
+        assert text in str(result), str(result)
 
 
 @contextlib.asynccontextmanager

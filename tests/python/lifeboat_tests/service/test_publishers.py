@@ -26,7 +26,7 @@ async def test_exactly_the_chosen_publishes_are_dropped(
             await shop.client.publish("orders.new", order.encode())
         await shop.place("e")
         assert (await shop.js.get_msg("ORDERS", 2)).data == b"d"
-        await shop.expect(verdict, "2 never stored", sent=5, never_stored=2)
+        await shop.expect(verdict, sent=5, never_stored=2)
 
 
 @pytest.mark.parametrize(

@@ -32,7 +32,7 @@ async def test_backlog_is_counted(delivery: str | None, verdict: str) -> None:
     async with open_shop(delivery) as shop:
         await shop.place(*"abc")
         await complete(await shop.subscribe(), 1)
-        await shop.expect(verdict, "2 still waiting", waiting=2)
+        await shop.expect(verdict, waiting=2)
 
 
 async def test_stalled_worker_fails_the_step_without_an_expectation() -> None:
@@ -45,24 +45,24 @@ async def test_stalled_worker_fails_the_step_without_an_expectation() -> None:
 
 
 @pytest.mark.parametrize(
-    ("processed", "verdict", "text"),
+    ("processed", "verdict", "text", "counts"),
     [
-        ("ab", "pass", "0 not done, 0 done twice"),
-        ("a", "fail", "1 not done"),
-        ("", "fail", "2 not done"),
-        ("abb", "fail", "1 done twice"),
-        ("yz", "inconclusive", "match no recorded message"),
+        ("ab", "pass", "0 not done, 0 done twice", {}),
+        ("a", "fail", "", {"not_processed": 1, "processed_again": 0}),
+        ("", "fail", "", {"not_processed": 2, "processed_again": 0}),
+        ("abb", "fail", "", {"not_processed": 0, "processed_again": 1}),
+        ("yz", "inconclusive", "match no recorded message", {}),
     ],
 )
 async def test_work_is_compared_with_the_jobs(
-    processed: str, verdict: str, text: str
+    processed: str, verdict: str, text: str, counts: dict[str, int]
 ) -> None:
     async with open_shop(retention="workqueue") as shop:
         await shop.place(*"ab")
         await complete(await shop.subscribe(), 2)
         await shop.drill.wait_consumed()
         await shop.drill.processed(list(processed))
-        await shop.expect(verdict, text)
+        await shop.expect(verdict, text, **counts)
 
 
 async def test_each_consumer_has_its_own_work() -> None:
@@ -71,7 +71,7 @@ async def test_each_consumer_has_its_own_work() -> None:
         for name, work in [("billing", "ab"), ("shipping", "a")]:
             await complete(await shop.subscribe(name), 2)
             await shop.drill.processed(list(work), consumer=name)
-        await shop.expect("fail", "fail: consumer shipping", not_processed=1)
+        await shop.expect("fail", "consumer shipping", not_processed=1)
 
 
 async def test_report_can_exceed_the_size_of_a_request() -> None:
