@@ -4,7 +4,7 @@ services:
     build:
       context: .
       dockerfile: Containerfile
-    command: python /billing/worker.py
+    command: python /billing/billing_worker.py
     volumes:
       - .:/billing:ro
     # The first process of a container ignores SIGTERM unless it has a handler.

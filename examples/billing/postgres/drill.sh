@@ -12,7 +12,7 @@ if [ "${1:-}" = compose ]; then
     set -- --run "${COMPOSE:-docker compose}"' run --rm -T --name "$LIFEBOAT_INSTANCE" worker' \
         --kill 'docker rm --force "$LIFEBOAT_INSTANCE"' "$@"
 else
-    set -- --run 'python worker.py' "$@"
+    set -- --run 'python billing_worker.py' "$@"
 fi
 
 exec lifeboat drill service "$@" --definitions streams.json \

@@ -53,7 +53,7 @@ def prepare_compose(directory: Path) -> Iterator[dict[str, str]]:
     name = f"lifeboat-test-{uuid.uuid4().hex}"
     roots = {"/usr", "/lib", "/lib64", "/etc/passwd", sys.prefix, sys.base_prefix}
     worker = {
-        "command": [sys.executable, "/billing/worker.py"],
+        "command": [sys.executable, "/billing/billing_worker.py"],
         "volumes": [f"{root}:{root}:ro" for root in roots if Path(root).exists()],
     }
     (directory / "test.json").write_text(json.dumps({"services": {"worker": worker}}))
@@ -78,8 +78,10 @@ def run_example(is_faulty: bool, in_compose: bool, options: list[str]) -> None:
         directory = scratch / "billing"
         shutil.copytree(ROOT / "examples/billing/postgres", directory)
         if is_faulty:
-            worker = directory / "worker.py"
-            early = f"{HANDLE}        await message.ack()\n        message._ackd = False\n"
+            worker = directory / "billing_worker.py"
+            early = (
+                f"{HANDLE}        await message.ack()\n        message._ackd = False\n"
+            )
             worker.write_text(worker.read_text().replace(HANDLE, early))
         programs = [Path(find_lifeboat()).parent, Path(sys.executable).parent]
         path = os.pathsep.join([*map(str, programs), os.environ["PATH"]])

@@ -180,7 +180,7 @@ async def keeps_stale_cache(shop: Shop) -> None:
             watcher = await bucket.watchall()
             while shop.client.stats["reconnects"] == reconnects:
                 with contextlib.suppress(asyncio.TimeoutError):
-                    if entry := await watcher.updates(RETRY_DELAY):
+                    if entry := await watcher.updates(RETRY_DELAY):  # type: ignore[no-untyped-call]
                         await bill(entry.key)
         if not shop.is_fixed:
             await asyncio.Future()
@@ -190,7 +190,9 @@ async def keeps_stale_cache(shop: Shop) -> None:
 @service
 async def never_acknowledges(shop: Shop) -> None:
     async for message in shop.messages():
-        await (finish(message, bill_message) if shop.is_fixed else bill_message(message))
+        await (
+            finish(message, bill_message) if shop.is_fixed else bill_message(message)
+        )
 
 
 @service
