@@ -124,7 +124,7 @@ pub(crate) fn explain(row: &DrillRow) -> Option<Explanation<'_>> {
     })
 }
 
-/// What was not tried or not checked, with each reason once.
+/// What was not tried, not checked or allowed, with each reason once.
 pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
     let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (drill, obstacle) in &results.untried {
@@ -164,8 +164,34 @@ pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
         });
         lines.extend(exits.map(|finding| format!("In {name}: {}", finding.text)));
     }
+    lines.extend(tolerated(results));
     if !results.has_work {
         lines.push(String::from("Not checked: the work itself. Without --work, a service that omits or repeats it can pass."));
+    }
+    lines
+}
+
+/// What the drills that have passed have allowed.
+fn tolerated(results: &ServiceResults) -> Vec<String> {
+    let passed = || {
+        results
+            .rows
+            .iter()
+            .filter(|row| row.verdict() == Verdict::Pass)
+    };
+    let mut lines = Vec::new();
+    let repeating = passed().filter(|row| row.done_twice() > Some(0));
+    let names = Vec::from_iter(repeating.map(|row| row.drill.name()));
+    if !names.is_empty() {
+        lines.push(format!(
+            "Allowed: the repeats in {}. With --delivery exactly-once, they fail.",
+            names.join(", ")
+        ));
+    }
+    if passed().any(|row| row.drill == ServiceDrill::PoisonMessage) {
+        lines.push(String::from(
+            "Not counted: the one order of poison-message whose work always fails.",
+        ));
     }
     lines
 }
@@ -200,10 +226,12 @@ pub(crate) fn text(results: &ServiceResults) -> String {
         "report: {}",
         results.directory.join("report.html").display()
     )];
-    if let Some(explanation) = results.rows.iter().find_map(explain) {
-        let scenario = results
-            .directory
-            .join(format!("{}.toml", explanation.drill.name()));
+    if let Some(row) = results.rows.iter().find(|row| explain(row).is_some()) {
+        let scenario = results.directory.join(format!("{}.toml", row.drill.name()));
+        places.push(format!(
+            "output of the service: {}",
+            row.run.artifacts.join("commands").display()
+        ));
         places.push(format!(
             "repeat it: lifeboat drill run {}",
             quote_path(&scenario)

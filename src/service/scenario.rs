@@ -17,6 +17,8 @@ const ORDERS_OF_FAULT: u64 = 20;
 const ORDERS_OF_ROUND: u64 = 3;
 /// Later calls for one message get no round of their own.
 const MAX_CALLS: u64 = 8;
+/// Slow jobs get rounds until their `ack_wait`s add up to this.
+const SLOW_JOBS_TIME: Duration = Duration::from_secs(20);
 const BACKLOG_ORDERS: std::ops::RangeInclusive<u64> = 20..=400;
 /// Without its dependencies slowed, a service gets about this much work as a backlog.
 const BACKLOG_TIME: std::ops::RangeInclusive<Duration> =
@@ -146,7 +148,8 @@ impl Service {
             steps.push(format!("begin_fault = {{ {} }}", fields.join(", ")));
             steps.extend(self.place(orders, drill));
             steps.push(String::from("end_fault = {}"));
-            steps.extend((drill == ServiceDrill::Crash).then(|| wait.clone()));
+            let leaves_work = [ServiceDrill::Crash, ServiceDrill::SlowJob].contains(&drill);
+            steps.extend(leaves_work.then(|| wait.clone()));
         }
         steps.extend(self.place(FEW_ORDERS, ServiceDrill::NoFault));
         steps.push(wait);
@@ -207,6 +210,7 @@ impl Service {
             ServiceDrill::NoFault => Vec::new(),
             ServiceDrill::Crash => crashes(profile),
             ServiceDrill::FailedWork => each_call(Fault::FailedWork, profile).collect(),
+            ServiceDrill::SlowJob => slow_jobs(profile),
             ServiceDrill::Backlog => single(self.backlog_orders(profile)),
             _ => single(ORDERS_OF_FAULT),
         }
@@ -236,6 +240,19 @@ impl Round {
 
 fn each_call(fault: Fault, profile: &Profile) -> impl Iterator<Item = Round> {
     (1..=profile.calls.min(MAX_CALLS)).map(move |call| Round::new(fault, Some(call)))
+}
+
+/// Each round outlasts `ack_wait`, so not every call can get one. The most telling call is the one before the last: the worker has
+/// then looked for an earlier result, and has not yet written its own.
+fn slow_jobs(profile: &Profile) -> Vec<Round> {
+    let mut calls = Vec::from_iter((1..=profile.calls.clamp(1, MAX_CALLS)).rev());
+    if calls.len() > 1 {
+        calls.swap(0, 1);
+    }
+    let rounds = SLOW_JOBS_TIME.as_secs() / profile.ack_wait.as_secs().max(1);
+    calls.truncate(usize::try_from(rounds).unwrap_or(usize::MAX).max(1));
+    let round = |call| Round::new(Fault::SlowJob, Some(call));
+    calls.into_iter().map(round).collect()
 }
 
 /// A crash before one call leaves the dependency as one after the previous call does, so only the last call needs both.

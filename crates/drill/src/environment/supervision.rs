@@ -8,7 +8,7 @@ use super::apps::Ending;
 use super::commands::RunningCommand;
 
 /// The time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(10);
+pub(super) const GRACE: Duration = Duration::from_secs(10);
 /// The number of lines of the output that explain an exit.
 const LAST_LINES: usize = 3;
 

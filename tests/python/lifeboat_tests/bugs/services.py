@@ -12,6 +12,7 @@ import json
 import signal
 import sys
 from collections.abc import Callable, Coroutine
+from pathlib import Path
 
 from nats.aio.msg import Msg
 from nats.js.api import ConsumerConfig
@@ -252,6 +253,57 @@ async def prefetches_too_much(shop: Shop) -> None:
         "orders.>", "billing", handle, config=config, manual_ack=True
     )
     await asyncio.Future()
+
+
+@service
+async def fetches_too_much(shop: Shop) -> None:
+    async for batch in shop.batches(10 if shop.is_fixed else 100):
+        for message in batch:
+            await finish(message, bill_message)
+
+
+@service
+async def checks_before_it_writes(shop: Shop) -> None:
+    async def work(message: Msg) -> None:
+        order = order_of(message)
+        await bill()
+        is_new = order not in Path("bills.txt").read_text()
+        await bill()
+        if is_new:
+            await bill(order, method="PUT" if shop.is_fixed else "POST")
+
+    await shop.work(work)
+
+
+@service
+async def fails_whole_batch(shop: Shop) -> None:
+    async for batch in shop.batches(20, max_deliver=3):
+        if shop.is_fixed:
+            await write_batch(batch)
+        else:
+            await finish_together(batch)
+        await asyncio.sleep(2 * RETRY_DELAY)
+
+
+async def finish_together(batch: list[Msg]) -> None:
+    try:
+        await bill(*map(order_of, batch))
+    except OSError:
+        await asyncio.gather(*(message.nak() for message in batch))
+    else:
+        await asyncio.gather(*(message.ack() for message in batch))
+
+
+@service
+async def terminates_after_an_error(shop: Shop) -> None:
+    async for message in shop.messages():
+        for _ in range(2 if shop.is_fixed else 1):
+            with contextlib.suppress(OSError):
+                await bill_message(message)
+                await message.ack()
+                break
+        else:
+            await message.term()
 
 
 @service

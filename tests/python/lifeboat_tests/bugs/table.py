@@ -40,6 +40,10 @@ PUBLISHED = [
 
 OTHERS = [
     Bug("prefetches-too-much", "backlog", "more messages than it can finish"),
+    Bug("fetches-too-much", "backlog", "more messages than it can finish"),
+    Bug("checks-before-it-writes", "slow-job", "outlasted the ack_wait", ONCE),
+    Bug("fails-whole-batch", "poison-message", "try each message alone"),
+    Bug("terminates-after-an-error", "failed-work", "respond with a NAK"),
     Bug("retries-for-ever", "poison-message", "has stopped the others"),
     Bug("acknowledges-before-publish", "crash", "onward message", bills=False),
     Bug("sends-no-progress", "slow-job", "outlasted the ack_wait", ONCE),

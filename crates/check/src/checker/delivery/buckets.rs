@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::items::Items;
-use super::problem::{Cause, Harm, Problems};
+use super::problem::{Cause, Gap, Harm, Problems};
 use super::service::Service;
 use crate::checker::state::Journey;
 use lifeboat_archive::model::Digest;
@@ -32,7 +32,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     accepted.retain(is_in_bucket);
     if index.processed.is_empty() {
         let unreported = accepted.distinct().filter(|_| index.has_orders);
-        problems.add_unrecorded(unreported.count(), Harm::Unknown, Cause::NoReport);
+        problems.add_unrecorded(unreported.count(), Harm::Unknown, Cause::Gap(Gap::NoReport));
     }
     for report in index.processed.values() {
         let mut done = Items::new(&report.items);
@@ -42,7 +42,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
             .filter(|item| done.count(item) == 0)
             .count();
         if index.has_orders && report.items.is_empty() {
-            problems.add_unrecorded(missing, Harm::Unknown, Cause::EmptyReport);
+            problems.add_unrecorded(missing, Harm::Unknown, Cause::Gap(Gap::EmptyReport));
         } else {
             problems.add_unrecorded(missing, Harm::NeverDone, Cause::BucketWorkMissing);
         }

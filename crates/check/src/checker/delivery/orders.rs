@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::items::Items;
-use super::problem::{Cause, Harm, Problems};
+use super::problem::{Cause, Gap, Harm, Problems, PublisherMistake};
 use super::reports::{cause_of_omission, cause_of_repeat};
 use super::service::{Service, ServiceStream};
 use crate::checker::index::{EventNumber, WorkReport};
@@ -47,7 +47,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     for (consumer, report) in &index.processed {
         let done = Items::new(&report.items);
         if index.has_orders && report.items.is_empty() {
-            problems.add_unrecorded(orders.len(), Harm::Unknown, Cause::EmptyReport);
+            problems.add_unrecorded(orders.len(), Harm::Unknown, Cause::Gap(Gap::EmptyReport));
         } else if index.has_orders || orders.iter().any(|order| done.count(&order.item) > 0) {
             for order in &orders {
                 let mut jobs = order.jobs();
@@ -170,7 +170,7 @@ fn check_omission<'a>(
             cause_of_omission(service, job.worker, job.message.journey),
         );
     } else {
-        job.add_to(problems, Harm::Unknown, Cause::LateWork);
+        job.add_to(problems, Harm::Unknown, Cause::Gap(Gap::LateWork));
     }
 }
 
@@ -186,7 +186,12 @@ fn add_repeat<'a>(service: &Service<'a>, jobs: &[Job<'_, 'a>], problems: &mut Pr
         let mut others = jobs.iter().map(|other| other.message.journey);
         others.any(|other| other.subject() == journey.subject() && !std::ptr::eq(other, journey))
     };
-    let sent_again = || Some((jobs.iter().rfind(has_twin)?, Cause::OrderSentAgain));
+    let sent_again = || {
+        Some((
+            jobs.iter().rfind(has_twin)?,
+            Cause::Publisher(PublisherMistake::OrderSentAgain),
+        ))
+    };
     let unexplained = || Some((jobs.last()?, Cause::RepeatedInReport));
     if let Some((job, cause)) = redelivered.or_else(sent_again).or_else(unexplained) {
         job.add_to(problems, Harm::ProcessedAgain, cause);
@@ -254,7 +259,7 @@ fn check_onward_messages<'a>(
                     &stream.part(),
                     journey,
                     Harm::StoredAgain,
-                    Cause::ResultWithoutStableId,
+                    Cause::Publisher(PublisherMistake::ResultWithoutStableId),
                 );
             }
         }

@@ -63,26 +63,7 @@ impl Harm {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Cause<'a> {
-    // Publishers
-    NoAckRequested,
-    NoRetry {
-        error: &'a str,
-    },
-    TooFewRetries {
-        error: &'a str,
-    },
-    NeverSent,
-    NoStream {
-        subject: &'a str,
-    },
-    ReusedId,
-    RetryWithoutId,
-    RetryWithNewId,
-    ShortDuplicateWindow,
-    ForgottenId,
-    ResultWithoutStableId,
-    OrderSentAgain,
-    // Workers
+    Publisher(PublisherMistake<'a>),
     LateConsumer,
     NoFilter,
     NotReconnected,
@@ -90,6 +71,7 @@ pub(super) enum Cause<'a> {
     StoppedFetching,
     StoppedPulling(PullState),
     BlockedByPoison,
+    FailedWithPoison,
     NoWorker,
     ConsumerDeleted,
     NotRecreated,
@@ -118,7 +100,28 @@ pub(super) enum Cause<'a> {
     BucketWorkMissing,
     BucketWorkRepeated,
     RepeatedInReport,
-    // Gaps in the evidence
+    Gap(Gap),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PublisherMistake<'a> {
+    NoAckRequested,
+    NoRetry { error: &'a str },
+    TooFewRetries { error: &'a str },
+    NeverSent,
+    NoStream { subject: &'a str },
+    ReusedId,
+    RetryWithoutId,
+    RetryWithNewId,
+    ShortDuplicateWindow,
+    ForgottenId,
+    ResultWithoutStableId,
+    OrderSentAgain,
+}
+
+/// What the evidence lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Gap {
     EqualPayloads,
     Unseen,
     LateWork,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::items::Items;
-use super::problem::{Cause, Harm, Problems};
+use super::problem::{Cause, Gap, Harm, Problems, PublisherMistake};
 use super::service::{Service, ServiceStream};
 use crate::checker::state::{Journey, Sending, SendingKind, Storage};
 use crate::history::{PublishOutcome, SENDER};
@@ -31,9 +31,9 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
         problems.add_unrecorded(
             due.len(),
             Harm::NeverStored,
-            Cause::NoStream {
+            Cause::Publisher(PublisherMistake::NoStream {
                 subject: first.subject(),
-            },
+            }),
         );
     }
     if service.has_only_buckets() && !service.index.service.processed.is_empty() {
@@ -52,8 +52,16 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
         items.count_unmatched(service.journeys().chain(&service.strays))
     });
     match is_understood {
-        true => problems.add_unrecorded(unmatched, Harm::NeverStored, Cause::NeverSent),
-        false => problems.add_unrecorded(unmatched, Harm::Unknown, Cause::UnknownItems("accepted")),
+        true => problems.add_unrecorded(
+            unmatched,
+            Harm::NeverStored,
+            Cause::Publisher(PublisherMistake::NeverSent),
+        ),
+        false => problems.add_unrecorded(
+            unmatched,
+            Harm::Unknown,
+            Cause::Gap(Gap::UnknownItems("accepted")),
+        ),
     }
 }
 
@@ -97,23 +105,35 @@ fn check_stream<'a>(
             Storage::Once if sending.kind == SendingKind::Twin => match &accepted {
                 Some(items) if !is_accepted && items.contains(journey) => {
                     match sending.first.id() {
-                        Some(_) => (Harm::StoredAgain, Cause::RetryWithNewId),
-                        None => (Harm::StoredAgain, Cause::RetryWithoutId),
+                        Some(_) => (
+                            Harm::StoredAgain,
+                            Cause::Publisher(PublisherMistake::RetryWithNewId),
+                        ),
+                        None => (
+                            Harm::StoredAgain,
+                            Cause::Publisher(PublisherMistake::RetryWithoutId),
+                        ),
                     }
                 }
                 None if sending.first.id().is_none() => {
-                    (Harm::PossibleRepeat, Cause::EqualPayloads)
+                    (Harm::PossibleRepeat, Cause::Gap(Gap::EqualPayloads))
                 }
                 Some(_) | None => continue,
             },
             Storage::Once => continue,
             Storage::Never | Storage::Unseen if !is_accepted => {
-                (Harm::Refused, cause_of_absence(sending))
+                (Harm::Refused, Cause::Publisher(cause_of_absence(sending)))
             }
-            Storage::Never => (Harm::NeverStored, cause_of_absence(sending)),
-            Storage::Repeatedly => (Harm::StoredAgain, cause_of_repeat(service, stream, sending)),
-            Storage::Ambiguous => (Harm::Unknown, Cause::EqualPayloads),
-            Storage::Unseen => (Harm::Unknown, Cause::Unseen),
+            Storage::Never => (
+                Harm::NeverStored,
+                Cause::Publisher(cause_of_absence(sending)),
+            ),
+            Storage::Repeatedly => (
+                Harm::StoredAgain,
+                Cause::Publisher(cause_of_repeat(service, stream, sending)),
+            ),
+            Storage::Ambiguous => (Harm::Unknown, Cause::Gap(Gap::EqualPayloads)),
+            Storage::Unseen => (Harm::Unknown, Cause::Gap(Gap::Unseen)),
         };
         problems.add(&part, journey, harm, cause);
     }
@@ -133,15 +153,15 @@ fn is_cut_off(service: &Service<'_>, journey: &Journey<'_>, sending: &Sending<'_
         && !is_first_of_order()
 }
 
-fn cause_of_absence<'a>(sending: &Sending<'a>) -> Cause<'a> {
+fn cause_of_absence<'a>(sending: &Sending<'a>) -> PublisherMistake<'a> {
     let last = sending.last();
     match &last.publish.outcome {
-        _ if !last.asks_for_ack => Cause::NoAckRequested,
-        PublishOutcome::Acknowledged(_) => Cause::ReusedId,
+        _ if !last.asks_for_ack => PublisherMistake::NoAckRequested,
+        PublishOutcome::Acknowledged(_) => PublisherMistake::ReusedId,
         PublishOutcome::Rejected { reason: error } | PublishOutcome::Unknown { reason: error } => {
             match sending.retries.is_empty() {
-                true => Cause::NoRetry { error },
-                false => Cause::TooFewRetries { error },
+                true => PublisherMistake::NoRetry { error },
+                false => PublisherMistake::TooFewRetries { error },
             }
         }
     }
@@ -151,7 +171,7 @@ fn cause_of_repeat<'a>(
     service: &Service<'a>,
     stream: &ServiceStream<'a>,
     sending: &Sending<'a>,
-) -> Cause<'a> {
+) -> PublisherMistake<'a> {
     let span = sending.first.publish.sent_at_us..sending.last().publish.sent_at_us;
     // A server finds the IDs of its stream in the stored messages when it starts.
     let is_forgotten = service
@@ -164,10 +184,10 @@ fn cause_of_repeat<'a>(
             .iter()
             .any(|worker| worker.check.stream_rules.retention.policy != RetentionPolicy::Limits);
     match (sending.first.id(), sending.last().id()) {
-        _ if sending.kind == SendingKind::RepeatedResult => Cause::ResultWithoutStableId,
-        (Some(first), Some(last)) if first == last && is_forgotten => Cause::ForgottenId,
-        (Some(first), Some(last)) if first == last => Cause::ShortDuplicateWindow,
-        (Some(_), Some(_)) => Cause::RetryWithNewId,
-        (None, _) | (_, None) => Cause::RetryWithoutId,
+        _ if sending.kind == SendingKind::RepeatedResult => PublisherMistake::ResultWithoutStableId,
+        (Some(first), Some(last)) if first == last && is_forgotten => PublisherMistake::ForgottenId,
+        (Some(first), Some(last)) if first == last => PublisherMistake::ShortDuplicateWindow,
+        (Some(_), Some(_)) => PublisherMistake::RetryWithNewId,
+        (None, _) | (_, None) => PublisherMistake::RetryWithoutId,
     }
 }

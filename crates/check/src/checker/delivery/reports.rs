@@ -1,7 +1,7 @@
 //! Compares the work that the test reports as done with the messages that the workers have acknowledged.
 
 use super::items::Items;
-use super::problem::{Cause, Harm, Problems};
+use super::problem::{Cause, Gap, Harm, Problems};
 use super::service::{Service, ServiceStream};
 use crate::checker::index::WorkReport;
 use crate::checker::state::{Journey, Work, Worker};
@@ -40,7 +40,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
         problems.add_unrecorded(
             items.count_unmatched(compared),
             Harm::Unknown,
-            Cause::UnknownItems("processed"),
+            Cause::Gap(Gap::UnknownItems("processed")),
         );
     }
 }
@@ -67,12 +67,14 @@ impl<'a> Comparison<'_, 'a> {
                 Some(Work::Acknowledged(event)) if !is_processed => match event < self.report.event
                 {
                     // The worker can have recognized it as a repeat of an equal message.
-                    true if items.contains(journey) => (Harm::Unknown, Cause::EqualPayloads),
+                    true if items.contains(journey) => {
+                        (Harm::Unknown, Cause::Gap(Gap::EqualPayloads))
+                    }
                     true => (
                         Harm::NotProcessed,
                         cause_of_omission(self.service, self.worker, journey),
                     ),
-                    false => (Harm::Unknown, Cause::LateWork),
+                    false => (Harm::Unknown, Cause::Gap(Gap::LateWork)),
                 },
                 Some(_) | None => continue,
             };

@@ -96,6 +96,14 @@ impl<'a> Service<'a> {
         entries.any(|entry| poisoned.contains(&(stream.name, entry.sequence)))
     }
 
+    pub(super) fn poisoned_order(&self) -> Option<&'a str> {
+        self.streams.iter().find_map(|stream| {
+            let mut journeys = stream.journeys.iter();
+            let poisoned = journeys.find(|journey| self.is_poisoned(stream, journey))?;
+            poisoned.ids.first().copied()
+        })
+    }
+
     /// Whether buckets are all that the service uses, so that only its reports show its work.
     pub(super) fn has_only_buckets(&self) -> bool {
         self.uses_buckets && self.journeys().next().is_none()

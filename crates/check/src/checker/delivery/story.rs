@@ -255,8 +255,10 @@ fn describe_surroundings(service: &Service<'_>, own: &[Entry], harm: Harm) -> Ve
     let Some(((first_us, _), (last_us, _))) = own.first().zip(own.last()) else {
         return Vec::new();
     };
+    let poisoned = service.poisoned_order();
     let events = service.index.events.iter();
-    let faults = events.filter_map(|timed| Some((timed.at_us, describe_fault(&timed.event)?)));
+    let faults =
+        events.filter_map(|timed| Some((timed.at_us, describe_fault(&timed.event, poisoned)?)));
     let (earlier, mut later): (Vec<_>, Vec<_>) = faults.partition(|(at_us, _)| at_us < first_us);
     let during = later.partition_point(|(at_us, _)| at_us <= last_us);
     let is_disruption =
@@ -274,7 +276,7 @@ fn describe_surroundings(service: &Service<'_>, own: &[Entry], harm: Harm) -> Ve
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "most events are no faults")]
-fn describe_fault(event: &Event) -> Option<Moment> {
+fn describe_fault(event: &Event, poisoned: Option<&str>) -> Option<Moment> {
     match event {
         Event::App {
             what: AppEvent::Instance(instance),
@@ -283,7 +285,7 @@ fn describe_fault(event: &Event) -> Option<Moment> {
         Event::App {
             what: AppEvent::Called(call),
             ..
-        } => Some(describe_call(call)),
+        } => Some(describe_call(call, poisoned)),
         Event::App {
             what: AppEvent::Exited { .. },
             ..
@@ -330,12 +332,14 @@ fn describe_instance(InstanceEvent { instance, change }: &InstanceEvent) -> Mome
     )
 }
 
+/// While an order is poisoned, only its calls fail.
 fn describe_call(
     DependencyCall {
         instance,
         dependency,
         fate,
     }: &DependencyCall,
+    poisoned: Option<&str>,
 ) -> Moment {
     let (from, to, outcome) = match fate {
         CallFate::RequestWithheld => (
@@ -351,10 +355,15 @@ fn describe_call(
         CallFate::Delayed => (Party::Worker, Party::Dependency, "which was slow"),
         CallFate::Failed => (Party::Dependency, Party::Worker, "and the call failed"),
     };
+    let purpose = poisoned
+        .filter(|_| *fate == CallFate::Failed)
+        .map_or_else(String::new, |id| {
+            format!(" for the poisoned order {}", id.escape_debug())
+        });
     Moment::new(
         from,
         to,
-        format!("worker {instance} called {dependency}, {outcome}"),
+        format!("worker {instance} called {dependency}{purpose}, {outcome}"),
     )
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::problem::{Cause, Example, Harm, Problem, Problems};
+use super::problem::{Cause, Example, Gap, Harm, Problem, Problems, PublisherMistake};
 use crate::checker::draft::Draft;
 use crate::checker::index::ServiceIndex;
 use crate::history::{DeliveryGuarantee, PullState};
@@ -40,7 +40,12 @@ pub(super) fn add_findings(
 impl Cause<'_> {
     /// How a test that makes its own reports can show that the service is right.
     fn hint_for_tests(&self) -> Option<&'static str> {
-        if matches!(self, Self::NoRetry { .. } | Self::TooFewRetries { .. }) {
+        if matches!(
+            self,
+            Self::Publisher(
+                PublisherMistake::NoRetry { .. } | PublisherMistake::TooFewRetries { .. }
+            )
+        ) {
             Some(
                 "If your service reports such a failure to its caller, pass the other messages to `accepted`",
             )
@@ -99,30 +104,11 @@ impl fmt::Display for Cause<'_> {
     #[rustfmt::skip]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoAckRequested => write!(f, "The client published without asking for an acknowledgement. \
-                Use the publish of JetStream, wait for its acknowledgement, and retry after an error"),
-            Self::NoRetry { error } => write!(f, "The publish failed ({error}), and the client did not repeat it. \
-                Check the result of each publish, also of an asynchronous one, and retry with the same Nats-Msg-Id"),
-            Self::TooFewRetries { error } => write!(f, "Every attempt of the publish failed ({error}), and the client stopped. \
-                Check the result of each publish, and retry for longer: an election can take ten seconds"),
-            Self::NeverSent => write!(f, "The service accepted messages that it never sent to a stream: a subject was wrong, or a closed connection lost its buffer. \
-                Accept a message only after the stream has acknowledged it"),
-            Self::NoStream { subject } => write!(f, "No stream listens on {}. Correct the subject, and check the result of each publish", subject.escape_debug()),
+            Self::Publisher(mistake) => mistake.fmt(f),
+            Self::Gap(gap) => gap.fmt(f),
             Self::LateConsumer => write!(f, "The consumer was created after the publish, and its deliver_policy or the stream's retention left the message out. \
                 Create the consumer before the first publish"),
             Self::NoFilter => write!(f, "The filter of no consumer selects that subject"),
-            Self::ReusedId => write!(f, "The client used one Nats-Msg-Id for different payloads, so the stream discarded them as duplicates. \
-                Give each message its own ID"),
-            Self::RetryWithoutId => write!(f, "The client repeated a publish after a timeout, without a Nats-Msg-Id. Set that header"),
-            Self::RetryWithNewId => write!(f, "The client repeated a publish with a new Nats-Msg-Id. Keep the ID for all attempts"),
-            Self::ShortDuplicateWindow => write!(f, "The client repeated a publish with the same Nats-Msg-Id, which the stream no longer had. \
-                Make duplicate_window longer than all retries"),
-            Self::ResultWithoutStableId => write!(f, "A worker received a message again, and published its result again. \
-                Derive the Nats-Msg-Id of the result from that message"),
-            Self::ForgottenId => write!(f, "The client repeated a publish with the same Nats-Msg-Id, but a restart clears the IDs of messages that workers have removed. \
-                No duplicate_window prevents that. Make the worker idempotent, or use the retention limits"),
-            Self::OrderSentAgain => write!(f, "The client sent the same ID again in another message, and the worker did both. \
-                Give all attempts the same Nats-Msg-Id, or let the worker skip known IDs"),
             Self::StoppedPulling(PullState::BeforeReconnect) => write!(f, "The worker takes no messages. It has reconnected, but has sent no pull request since. \
                 A pull request ends with its connection, so send a new one"),
             Self::StoppedPulling(PullState::Status(status)) => write!(f, "The worker takes no messages. Its last pull request ended with the status {status}, and it sent no other. \
@@ -131,6 +117,8 @@ impl fmt::Display for Cause<'_> {
                 Give each pull request a timeout"),
             Self::BlockedByPoison => write!(f, "The work of one message always fails, and that has stopped the others. \
                 Limit its attempts, and then terminate it or move it to another stream"),
+            Self::FailedWithPoison => write!(f, "It failed together with another message whose work always fails, as in one batch. \
+                After an error, try each message alone"),
             Self::NoWorker => write!(f, "No consumer of the service selects the message. Check its subject, and the filter of the consumer"),
             Self::ConsumerDeleted => write!(f, "The service deleted its own consumer, as some libraries do when they unsubscribe or drain. \
                 Create the consumer separately, and only bind to it"),
@@ -149,16 +137,13 @@ impl fmt::Display for Cause<'_> {
             Self::Backoff(wait) => write!(f, "The first value of backoff replaces ack_wait, so the worker has only {wait:?}. \
                 Begin backoff with the longest time that a message can take, or delay retries with a NAK"),
             Self::LateRedelivery => write!(f, "The message came again after a later one of its subject. \
-                Set max_ack_pending to 1, or let the worker skip sequences below the last one that it has applied"),
+                Set max_ack_pending to 1, or let the worker skip sequences below the last one that it has applied. The report has to list the work in its order, too"),
             Self::ConcurrentWork => write!(f, "The messages arrived in order, but the service worked on several at once. \
                 Process each subject in one place, or set max_ack_pending to 1. The report has to list the work in its order, too"),
             Self::BucketWorkMissing => write!(f, "The reported work lacks it. \
                 If the service watches a bucket, let it watch again after an error or a reconnect, and load the current values"),
             Self::BucketWorkRepeated => write!(f, "The reported work has it twice. \
                 A write that timed out can have succeeded, so read the key again and look for the ID before a retry"),
-            Self::NoReport => write!(f, "A bucket shows no work. Report the work of the service"),
-            Self::EmptyReport => write!(f, "The command that lists the work printed no ID of this drill. \
-                Check that it prints a line with the ID of each order that is done; its output is in commands/ of the artifacts"),
             Self::NotReconnected => write!(f, "A client lost its connection, and did not reconnect. Allow reconnects without a limit"),
             Self::NotAcknowledged => write!(f, "The worker received messages, and never acknowledged them. \
                 Acknowledge each message after its work, also if it is a repeat"),
@@ -179,6 +164,46 @@ impl fmt::Display for Cause<'_> {
                 Make the worker idempotent: store the message's ID with its result, and skip known IDs"),
             Self::RepeatedInReport => write!(f, "The consumer delivered the message only once, so the worker has repeated a call itself, or the report has too many items. \
                 Report each piece of work once; with several workers, report the work of each `consumer` separately"),
+        }
+    }
+}
+
+impl fmt::Display for PublisherMistake<'_> {
+    #[rustfmt::skip]
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoAckRequested => write!(f, "The client published without asking for an acknowledgement. \
+                Use the publish of JetStream, wait for its acknowledgement, and retry after an error"),
+            Self::NoRetry { error } => write!(f, "The publish failed ({error}), and the client did not repeat it. \
+                Check the result of each publish, also of an asynchronous one, and retry with the same Nats-Msg-Id"),
+            Self::TooFewRetries { error } => write!(f, "Every attempt of the publish failed ({error}), and the client stopped. \
+                Check the result of each publish, and retry for longer: an election can take ten seconds"),
+            Self::NeverSent => write!(f, "The service accepted messages that it never sent to a stream: a subject was wrong, or a closed connection lost its buffer. \
+                Accept a message only after the stream has acknowledged it"),
+            Self::NoStream { subject } => write!(f, "No stream listens on {}. Correct the subject, and check the result of each publish", subject.escape_debug()),
+            Self::ReusedId => write!(f, "The client used one Nats-Msg-Id for different payloads, so the stream discarded them as duplicates. \
+                Give each message its own ID"),
+            Self::RetryWithoutId => write!(f, "The client repeated a publish after a timeout, without a Nats-Msg-Id. Set that header"),
+            Self::RetryWithNewId => write!(f, "The client repeated a publish with a new Nats-Msg-Id. Keep the ID for all attempts"),
+            Self::ShortDuplicateWindow => write!(f, "The client repeated a publish with the same Nats-Msg-Id, which the stream no longer had. \
+                Make duplicate_window longer than all retries"),
+            Self::ResultWithoutStableId => write!(f, "A worker received a message again, and published its result again. \
+                Derive the Nats-Msg-Id of the result from that message"),
+            Self::ForgottenId => write!(f, "The client repeated a publish with the same Nats-Msg-Id, but a restart clears the IDs of messages that workers have removed. \
+                No duplicate_window prevents that. Make the worker idempotent, or use the retention limits"),
+            Self::OrderSentAgain => write!(f, "The client sent the same ID again in another message, and the worker did both. \
+                Give all attempts the same Nats-Msg-Id, or let the worker skip known IDs"),
+        }
+    }
+}
+
+impl fmt::Display for Gap {
+    #[rustfmt::skip]
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoReport => write!(f, "A bucket shows no work. Report the work of the service"),
+            Self::EmptyReport => write!(f, "The command that lists the work printed no ID of this drill. \
+                Check that it prints a line with the ID of each order that is done; its output is in commands/ of the artifacts"),
             Self::EqualPayloads => write!(f, "Several messages have the same payload, so a repeat looks like another message. \
                 Set a Nats-Msg-Id that all attempts share, and give each message of the test its own payload"),
             Self::Unseen => write!(f, "The publish got no acknowledgement, and the stream can have stored and removed the message. \

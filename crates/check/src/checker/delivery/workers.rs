@@ -89,6 +89,9 @@ fn check_worker<'a>(
             Some(Work::Unacknowledged | Work::Undelivered) => (Harm::Waiting, wait),
             // The service can have handled it in another way, such as a dead-letter queue.
             Some(_) if processed.contains(journey) => continue,
+            Some(Work::Terminated | Work::Exhausted) if !index.service.poisoned.is_empty() => {
+                (Harm::GivenUp, Cause::FailedWithPoison)
+            }
             Some(Work::Terminated) => (Harm::GivenUp, Cause::Terminated),
             Some(Work::Exhausted) => (Harm::GivenUp, cause_of_exhaustion(worker)),
             Some(Work::Skipped) => (Harm::GivenUp, cause_of_lost_position(worker)),

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::recording::Recording;
-use super::service_faults::CallTreatment;
+use super::service_faults::{CallTreatment, Request};
 use crate::history::{AppEvent, CallFate, DependencyCall};
 use crate::spec::Dependency;
 
@@ -88,19 +88,22 @@ impl Connection {
 }
 
 impl Tap for Connection {
-    fn client_sent(&mut self, bytes: &[u8]) {
-        let line = bytes.split(|byte| *byte == b'\r').next();
-        self.is_http |= line.is_some_and(|line| line.ends_with(b" HTTP/1.1"));
-    }
+    fn client_sent(&mut self, _bytes: &[u8]) {}
 
     fn client_receives(&mut self, _bytes: &[u8]) {}
 
     fn intercept(&mut self, direction: Direction, bytes: &[u8]) -> Option<Vec<Passage>> {
+        let line = bytes.split(|byte| *byte == b'\r').next();
+        self.is_http |= line.is_some_and(|line| line.ends_with(b" HTTP/1.1"));
         let was_requesting =
             std::mem::replace(&mut self.is_requesting, direction == Direction::Forward);
         let faults = &self.recording.service_faults;
         let treatment = match direction {
-            Direction::Forward => faults.treat_request(bytes, !was_requesting),
+            Direction::Forward => faults.treat_request(&Request {
+                bytes,
+                is_new: !was_requesting,
+                is_http: self.is_http,
+            }),
             Direction::Backward => faults.treat_response(),
         };
         match treatment {

@@ -15,7 +15,7 @@ use crate::interception::{Candidate, Treatment};
 use crate::spec::MessageKind;
 use crate::traffic::frames::Message;
 
-/// A client can repeat a failed call by itself. After this many, the work may succeed.
+/// Go's `database/sql` hides two closed connections from its caller. After this many, the work may succeed.
 const MAX_FAILED_CALLS: u64 = 3;
 /// The finished messages that show how many calls each one needs.
 const MEASURED_MESSAGES: u64 = 3;
@@ -54,6 +54,14 @@ pub(crate) struct Hit {
     /// The consumer of the newest delivery.
     pub(crate) consumer: Option<AppConsumer>,
     pub(crate) poisoned: Option<AppDelivery>,
+}
+
+/// A piece of a request to a dependency.
+pub(super) struct Request<'a> {
+    pub(super) bytes: &'a [u8],
+    /// Whether it is the first piece.
+    pub(super) is_new: bool,
+    pub(super) is_http: bool,
 }
 
 /// What happens to a piece of a request or a response.
@@ -236,8 +244,8 @@ impl ServiceFaults {
         Some(crash)
     }
 
-    /// `is_new` is set for the first piece of a request.
-    pub(super) fn treat_request(&self, bytes: &[u8], is_new: bool) -> CallTreatment {
+    pub(super) fn treat_request(&self, request: &Request<'_>) -> CallTreatment {
+        let is_new = request.is_new;
         let state = &mut *self.state.lock();
         state.calls += u64::from(is_new && state.has_delivery);
         let Some(fault) = &mut state.fault else {
@@ -262,11 +270,12 @@ impl ServiceFaults {
             Plan::FailedWork { call }
                 if fault.calls >= call && fault.failed_calls < MAX_FAILED_CALLS =>
             {
-                fault.failed_calls += 1;
+                // No library hides a status of HTTP.
+                fault.failed_calls += if request.is_http { MAX_FAILED_CALLS } else { 1 };
                 fault.strike();
                 CallTreatment::Fail
             }
-            Plan::Poison if fault.poison.is_in(bytes) => {
+            Plan::Poison if fault.poison.is_in(request.bytes) => {
                 fault.strike();
                 CallTreatment::Fail
             }

@@ -3,7 +3,7 @@
 //! Each begins with a plan for the proxies of the application. The rest runs beside the steps, from the moment when the plan hits.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lifeboat_engine::jetstream::OutgoingMessage;
 use lifeboat_wait::pause_for;
@@ -15,6 +15,7 @@ use crate::environment::context::DrillContext;
 use crate::environment::patience::wait_at_most;
 use crate::environment::state::{FaultSettings, ServiceFault};
 use crate::environment::step_error::{Outcome, not_run};
+use crate::environment::supervision::GRACE;
 use crate::history::{
     AccountFact, AppAck, AppConsumer, AppDelivery, AppEvent, Event, InstanceChange, InstanceEvent,
     ServiceFact,
@@ -35,6 +36,8 @@ const DEPLOYMENT_DELIVERIES: u64 = 6;
 const DEPLOYMENT_WORK: Duration = Duration::from_millis(100);
 /// In a backlog, this many messages together take `ack_wait`, unless that needs longer work.
 const BACKLOG_MESSAGES: u32 = 5;
+/// Beside a second instance, a batch of this many messages ends within `ack_wait`.
+const MAX_HARMLESS_BATCH: u32 = 15;
 const MAX_BACKLOG_WORK: Duration = Duration::from_secs(2);
 /// Slow work outlasts no longer `ack_wait`.
 const MAX_ACK_WAIT: Duration = Duration::from_secs(120);
@@ -187,9 +190,14 @@ impl DrillContext<'_> {
         let mut oldest = app.instances().numbers();
         oldest.truncate(1);
         record_change(app, &oldest, &InstanceChange::Terminated);
+        let terminated_at = Instant::now();
         app.instances()
             .end(|instance| oldest.contains(&instance), Ending::Terminate)
             .await;
+        if terminated_at.elapsed() >= GRACE {
+            let reason = format!("had not ended {GRACE:?} after SIGTERM, and was killed");
+            record_change(app, &oldest, &InstanceChange::Exited { reason });
+        }
         app.faults().end();
         pause_for(REACTION).await;
         self.skip_ack_wait(app, &oldest).await?;
@@ -199,7 +207,7 @@ impl DrillContext<'_> {
         Ok(())
     }
 
-    async fn slow_all_work(&self, app: &App, consumer: Option<&AppConsumer>) -> Outcome {
+    async fn slow_all_work(&self, app: &Arc<App>, consumer: Option<&AppConsumer>) -> Outcome {
         if app.spec.dependencies.is_empty() {
             return Ok(());
         }
@@ -208,6 +216,14 @@ impl DrillContext<'_> {
         let work = (requested.unwrap_or(ack_wait) / BACKLOG_MESSAGES).min(MAX_BACKLOG_WORK);
         app.faults().set_delay(work);
         pause_for(ack_wait + work * 2 + OVERTIME).await;
+
+        // A worker that works through a batch has no open pull, so only another instance gets its expired messages.
+        let lighter_work = ack_wait / MAX_HARMLESS_BATCH;
+        if lighter_work < work {
+            app.faults().set_delay(lighter_work);
+            pause_for(ack_wait).await;
+        }
+        self.start_second_instance(app).await;
         Ok(())
     }
 
