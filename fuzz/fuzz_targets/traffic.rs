@@ -4,9 +4,14 @@
 
 use libfuzzer_sys::fuzz_target;
 
-use lifeboat_check::history;
+use lifeboat_check::{history, model};
 
 // The reader is private, and needs none of the program's large dependencies.
+#[expect(
+    dead_code,
+    unused_imports,
+    reason = "only a drill searches messages for IDs"
+)]
 #[path = "../../crates/drill/src/traffic/mod.rs"]
 mod traffic;
 
