@@ -165,8 +165,12 @@ async def scaler_ignores_redeliveries(shop: Shop) -> None:
 @service
 async def stops_pulling_after_deployment(shop: Shop) -> None:
     worker = asyncio.create_task(shop.work())
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, worker.cancel)
-    await asyncio.wait([worker])
+    is_stopped = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, is_stopped.set)
+    await is_stopped.wait()
+    # Before Python 3.12, `wait_for` can swallow a cancellation.
+    while worker.cancel():
+        await asyncio.sleep(0.01)
     if not shop.is_fixed:
         await shop.js.delete_consumer("ORDERS", "billing")
     await shop.client.close()
