@@ -2,4 +2,5 @@
 
 mod html;
 mod needs_browser;
+mod snapshots;
 mod text;

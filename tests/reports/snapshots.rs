@@ -1,0 +1,127 @@
+//! The whole reports of recorded runs. tests/README.md explains how to review a change, and how to record the runs again.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use insta::assert_snapshot;
+use lifeboat::checker::RunRecord;
+use lifeboat::matrix::Table;
+use lifeboat::report;
+use rstest::rstest;
+use serde::de::DeserializeOwned;
+
+use crate::support::{Lifeboat, root};
+
+const RUNS: &str = "tests/fixtures/runs";
+const SAMPLES: &str = "tests/compat/samples";
+
+fn read_json<T: DeserializeOwned>(path: &Path) -> T {
+    serde_json::from_slice(&fs::read(path).unwrap()).unwrap()
+}
+
+/// The path is relative, so that the reports are the same in every checkout.
+fn read_run(directory: PathBuf) -> RunRecord {
+    let record = read_json(&directory.join("result.json"));
+    RunRecord {
+        artifacts: directory,
+        ..record
+    }
+}
+
+fn recorded(name: &str) -> RunRecord {
+    read_run(Path::new(RUNS).join(name))
+}
+
+fn reports_of(runs: &[RunRecord]) -> String {
+    let reports = [
+        ("text", report::summary(runs)),
+        ("Markdown", report::runs_markdown(runs)),
+        ("JUnit", report::runs_as_junit(runs).unwrap()),
+    ];
+    join(&reports)
+}
+
+fn join(reports: &[(&str, String)]) -> String {
+    let sections = reports
+        .iter()
+        .map(|(format, text)| format!("==== {format}\n{}\n", text.trim_end()));
+    sections.collect::<Vec<_>>().join("\n")
+}
+
+#[rstest]
+#[case("passed")]
+#[case("wrong-user")]
+#[case("failing-script")]
+#[case("forgotten-stream")]
+#[case("no-backup")]
+#[case("too-short")]
+fn drill_of_a_runbook(#[case] name: &str) {
+    assert_snapshot!(name, reports_of(&[recorded(name)]));
+}
+
+#[test]
+fn several_drills() {
+    let runs = ["passed", "forgotten-stream", "too-short"].map(recorded);
+    assert_snapshot!(reports_of(&runs));
+}
+
+#[test]
+fn drill_of_a_service() {
+    let run = read_run(Path::new(SAMPLES).join("result-5/drill/crash"));
+    assert_snapshot!(reports_of(&[run]));
+}
+
+#[test]
+fn metrics_of_drills() {
+    let runs = ["passed", "wrong-user"].map(recorded);
+    assert_snapshot!(report::runs_as_metrics(&runs).unwrap());
+}
+
+#[test]
+fn matrix() {
+    let runs = ["passed", "forgotten-stream", "too-short"].map(recorded);
+    let table = Table::from_runs(runs.iter().map(|run| ("A runbook.", run)));
+    assert_snapshot!(join(&[
+        ("text", report::matrix_text(&table, None)),
+        ("Markdown", report::matrix_markdown(&table, None)),
+    ]));
+}
+
+#[test]
+fn restore_test() {
+    let test = read_json(&Path::new(SAMPLES).join("restore-test-2/restore-test/output.json"));
+    assert_snapshot!(join(&[
+        ("text", report::restore_test_text(&test)),
+        ("Markdown", report::restore_test_markdown(&test)),
+        ("JUnit", report::restore_test_as_junit(&test).unwrap()),
+    ]));
+}
+
+/// With `LIFEBOAT_RECORD`, it replaces the recorded results.
+#[rstest]
+#[ignore = "slow"]
+fn recorded_run_repeats(
+    #[values(
+        "passed",
+        "wrong-user",
+        "failing-script",
+        "forgotten-stream",
+        "no-backup",
+        "too-short"
+    )]
+    name: &str,
+) {
+    let lifeboat = Lifeboat::new();
+    let scenario = root().join(RUNS).join(format!("{name}.toml"));
+    let output = lifeboat
+        .call(&["drill", "run", scenario.to_str().unwrap(), "--json"])
+        .json();
+    let artifacts = output["runs"][0]["artifacts"].as_str().unwrap();
+    let directory = lifeboat.home.path().join(artifacts);
+    if std::env::var_os("LIFEBOAT_RECORD").is_some() {
+        let result = fs::read_to_string(directory.join("result.json")).unwrap();
+        let result = result.replace(artifacts, &format!("lifeboat-runs/{name}"));
+        fs::write(Path::new(RUNS).join(name).join("result.json"), result).unwrap();
+    }
+    assert_eq!(read_run(directory).result(), recorded(name).result());
+}
