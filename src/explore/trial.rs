@@ -9,7 +9,7 @@ use lifeboat_harness::{Runtime, ServerBinary};
 use super::Mode;
 use super::schedule::Schedule;
 use crate::artifacts::RunDirectory;
-use crate::checker::{FindingKind, RunRecord};
+use crate::checker::{FindingKind, Run, RunRecord};
 use crate::drill::{DrillError, SkipRule, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, Silent};
 use crate::model::{Safety, TestResult};
@@ -139,7 +139,7 @@ impl TrialRunner {
         };
         let listener = Arc::new(Silent);
         let run = run_skipping_steps(source, &settings, listener, rules);
-        let (record, skipped) = run.await?;
+        let (Run { record, .. }, skipped) = run.await?;
         Ok(Trial {
             defects: defects(&record, &source.scenario, self.mode),
             artifacts,

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::error::HtmlReportError;
 use super::logs::NodeLog;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::history::{TimedEvent, read_partial_history};
@@ -37,7 +37,7 @@ pub(super) enum Artifacts {
 pub(super) struct RunArtifacts {
     pub(super) directory: PathBuf,
     /// `None` if the run was interrupted.
-    pub(super) record: Option<RunRecord>,
+    pub(super) record: Option<Run>,
     pub(super) events: Vec<TimedEvent>,
     pub(super) scenario_text: String,
     /// `None` if the scenario is missing or invalid.
@@ -53,7 +53,7 @@ impl Artifacts {
             return Self::read_matrix(path);
         }
         let has = |name: &str| stored_name(path, name).is_some();
-        if has(HISTORY) || has("result.json") {
+        if has(HISTORY) || has(Run::FILE) {
             return Ok(Self::Drill(Box::new(RunArtifacts::read(path)?)));
         }
         if let Some(name) = stored_name(path, "restore-test.json") {
@@ -97,7 +97,7 @@ impl Artifacts {
 impl RunArtifacts {
     fn read(directory: &Path) -> Result<Self, HtmlReportError> {
         let mut problems = Vec::new();
-        let record = stored_name(directory, "result.json")
+        let record = stored_name(directory, Run::FILE)
             .map(|name| {
                 read_json(
                     &resolve(directory, name)?,

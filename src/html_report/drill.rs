@@ -10,7 +10,7 @@ use super::format::{date, optional_seconds, parse_time, pluralize, seconds};
 use super::timeline::{StepSpan, Timeline};
 use super::{apps, findings, kubernetes_events, logs, losses, metrics, replicas, timeline_panels};
 use crate::checker::{
-    CheckReport, Coverage, HistoryIndex, Model, RunRecord, StreamIndex, count_consumed, judge,
+    CheckReport, Coverage, HistoryIndex, Model, Run, StreamIndex, count_consumed, judge,
     losses as find_losses,
 };
 use crate::drill::rules;
@@ -46,7 +46,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         "{} on nats-server {}: {result}",
         info.scenario, info.versions
     );
-    let summary = record.map(headline);
+    let summary = record.map(|run| headline(run));
     let rules = run.scenario.as_ref().map(rules);
     let model = rules.as_ref().map(|rules| Model::new(rules, &index));
     let (checked, details) = model.as_ref().map(judge).unzip();
@@ -162,14 +162,14 @@ fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
 }
 
 /// States whether the result was expected, and the known failure.
-fn expectation(record: &RunRecord) -> Markup {
+fn expectation(record: &Run) -> Markup {
     let expected = &record.expected;
     html! {
         @if record.is_as_expected() { "Expected result." }
         @else { b { "Unexpected result: " (record.difference()) "." } }
         @if let Some(reason) = expected.cause() {
             " Known failure"
-            @if let Some(retested) = RetestedFailure::in_runs([record]).first() { " " (retested.status) }
+            @if let Some(retested) = RetestedFailure::in_runs([&record.record]).first() { " " (retested.status) }
             @else if expected.sometimes { " in some runs" }
             ": " (reason)
         }

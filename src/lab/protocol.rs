@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::status::LabStatus;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::history::StepResult;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -44,7 +44,7 @@ pub(crate) enum Response {
         reason: Option<String>,
     },
     Finished {
-        run: Box<RunRecord>,
+        run: Box<Run>,
     },
     Discarded,
     Rejected {

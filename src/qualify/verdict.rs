@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::defects::KnownDefect;
 use super::log_errors::read_errors;
-use crate::checker::{Details, Finding, FindingKind, RunRecord};
+use crate::checker::{self, Finding, FindingKind};
 use crate::model::TestResult;
 use crate::scenario::Stage;
 
@@ -31,8 +31,8 @@ enum Symptom {
 }
 
 impl Run {
-    pub(crate) fn read(record: RunRecord) -> Self {
-        let parts = Details::read(&record.artifacts)
+    pub(crate) fn read(checker::Run { record, details }: checker::Run) -> Self {
+        let parts = details
             .coverage
             .into_iter()
             .filter(|part| part.result == TestResult::Fail);

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use schemars::{JsonSchema, Schema, schema_for};
 use serde::Serialize;
 
+use super::runs::RunsReport;
 use crate::checker::{
-    AppMetrics, Coverage, DeliveryMetrics, Details, Finding, RecoveryMetrics, RunRecord,
-    RunbookFailure,
+    AppMetrics, Coverage, DeliveryMetrics, Finding, RecoveryMetrics, Run, RunRecord, RunbookFailure,
 };
 use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 use crate::model::TestResult;
@@ -94,8 +94,8 @@ pub(crate) struct RunOutput {
 }
 
 impl RunOutput {
-    pub(crate) fn new(run: &RunRecord) -> Self {
-        let details = Details::read(&run.artifacts);
+    pub(crate) fn new(run: &Run) -> Self {
+        let details = run.details.clone();
         Self {
             run: run_document(run),
             recovery: details.recovery,
@@ -109,13 +109,13 @@ impl RunOutput {
 }
 
 impl RunsOutput {
-    pub(crate) fn new(runs: &[RunRecord], skipped: &[SkippedDrill]) -> Self {
+    pub(crate) fn new(report: RunsReport<'_>) -> Self {
         Self {
             format: NEWEST_RESULT,
             lifeboat: lifeboat_archive::release::version(),
-            runs: runs.iter().map(RunOutput::new).collect(),
-            retested: RetestedFailure::in_runs(runs),
-            skipped: skipped.to_vec(),
+            runs: report.runs.iter().map(RunOutput::new).collect(),
+            retested: report.retested(),
+            skipped: report.skipped.to_vec(),
         }
     }
 }

@@ -4,38 +4,31 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
-use crate::checker::{Details, RunRecord};
+use super::runs::RunsReport;
+use crate::checker::Run;
 use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
 
-/// Creates a report with a suite for each server version and a test case for each run. An unexpected result is a
-/// failure, or an error if it is inconclusive.
-///
-/// # Errors
-/// Does not fail in practice, because the report is written to memory.
-pub fn runs_as_junit(runs: &[RunRecord]) -> Result<String, quick_junit::SerializeError> {
-    junit_with_skipped(runs, &[])
-}
-
-pub(crate) fn junit_with_skipped(
-    runs: &[RunRecord],
-    skipped: &[SkippedDrill],
-) -> Result<String, quick_junit::SerializeError> {
-    let mut report = Report::new("lifeboat drills");
-    let mut versions: Vec<&str> = runs.iter().map(|run| run.server.as_str()).collect();
-    versions.extend(skipped.iter().map(version_of));
-    versions.sort_unstable();
-    versions.dedup();
-    for version in versions {
-        let mut suite = TestSuite::new(format!("nats-server {version}"));
-        let runs = runs.iter().filter(|run| run.server == version);
-        suite.add_test_cases(runs.map(test_case));
-        let skipped = skipped.iter().filter(|drill| version_of(drill) == version);
-        suite.add_test_cases(skipped.map(skipped_case));
-        report.add_test_suite(suite);
+impl RunsReport<'_> {
+    /// Has a suite for each server version, and a test case for each run.
+    pub(crate) fn junit(self) -> Result<String, quick_junit::SerializeError> {
+        let Self { runs, skipped } = self;
+        let mut report = Report::new("lifeboat drills");
+        let mut versions: Vec<&str> = runs.iter().map(|run| run.server.as_str()).collect();
+        versions.extend(skipped.iter().map(version_of));
+        versions.sort_unstable();
+        versions.dedup();
+        for version in versions {
+            let mut suite = TestSuite::new(format!("nats-server {version}"));
+            let runs = runs.iter().filter(|run| run.server == version);
+            suite.add_test_cases(runs.map(test_case));
+            let skipped = skipped.iter().filter(|drill| version_of(drill) == version);
+            suite.add_test_cases(skipped.map(skipped_case));
+            report.add_test_suite(suite);
+        }
+        report.to_string()
     }
-    report.to_string()
 }
 
 fn version_of(drill: &SkippedDrill) -> &str {
@@ -54,7 +47,7 @@ fn skipped_case(drill: &SkippedDrill) -> TestCase {
     case
 }
 
-fn test_case(run: &RunRecord) -> TestCase {
+fn test_case(run: &Run) -> TestCase {
     let status = if run.is_as_expected() {
         TestCaseStatus::success()
     } else {
@@ -65,7 +58,7 @@ fn test_case(run: &RunRecord) -> TestCase {
         let mut status = TestCaseStatus::non_success(kind);
         let mut message = format!("{}, {}", run.result(), run.difference());
         let mut lines = Vec::new();
-        if let Some(cause) = Details::read(&run.artifacts).cause {
+        if let Some(cause) = &run.details.cause {
             message = format!("{message}: {}", cause.headline());
             lines = [
                 vec![cause.headline()],

@@ -9,67 +9,63 @@ use lifeboat_drill::summary::{
     runs_table, unchecked,
 };
 
+use super::runs::RunsReport;
 use super::skipped::{skipped_count, skipped_lines};
-use super::text::retested;
-use crate::checker::{Details, RunRecord};
-use crate::matrix::SkippedDrill;
 use crate::restore_test::RestoreTest;
 
-/// Formats runs: the counts, the table, and the findings of runs with unexpected results.
-pub fn runs_markdown(runs: &[RunRecord]) -> String {
-    markdown_with_skipped(runs, &[])
-}
-
-pub(crate) fn markdown_with_skipped(runs: &[RunRecord], skipped: &[SkippedDrill]) -> String {
-    let mut parts = vec![
-        format!(
-            "### Lifeboat drills: {}{}",
-            counts(runs),
-            skipped_count(skipped)
-        ),
-        markdown_table(&runs_table(runs)),
-    ];
-    parts.extend(markdown_list(&skipped_lines(skipped)));
-    parts.extend(markdown_list(&retested(runs)));
-    parts.extend(
-        runs.iter()
-            .find_map(|run| port_forward_note(&run.runtime))
-            .map(str::to_owned),
-    );
-    let gaps = runs.iter().flat_map(|run| {
-        let gaps = unchecked(run, &Details::read(&run.artifacts).coverage).into_iter();
-        gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.versions()))
-    });
-    parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
-    for run in runs.iter().filter(|run| !run.is_as_expected()) {
-        let mut lines = Vec::new();
-        if let Some(cause) = Details::read(&run.artifacts).cause {
-            lines.push(format!("- **cause**: {}", escape(&cause.headline())));
-            lines.extend(
-                cause
-                    .evidence()
-                    .iter()
-                    .map(|line| format!("  - {}", escape(line))),
-            );
-        }
-        let findings = run.report.findings.iter();
-        lines.extend(findings.map(|finding| {
+impl RunsReport<'_> {
+    pub(crate) fn markdown(self) -> String {
+        let Self { runs, skipped } = self;
+        let mut parts = vec![
             format!(
-                "- {}: {}",
-                finding_label(finding.result),
-                escape(&finding.text)
-            )
-        }));
-        parts.push(format!(
-            "**{} on {}**: {}, {}:\n\n{}",
-            escape(&run.scenario),
-            escape(&run.versions()),
-            run.result(),
-            escape(&run.difference()),
-            lines.join("\n")
-        ));
+                "### Lifeboat drills: {}{}",
+                counts(runs),
+                skipped_count(skipped)
+            ),
+            markdown_table(&runs_table(runs)),
+        ];
+        parts.extend(markdown_list(&skipped_lines(skipped)));
+        parts.extend(markdown_list(&self.retested_lines()));
+        parts.extend(
+            runs.iter()
+                .find_map(|run| port_forward_note(&run.runtime))
+                .map(str::to_owned),
+        );
+        let gaps = runs.iter().flat_map(|run| {
+            let gaps = unchecked(run).into_iter();
+            gaps.map(|gap| format!("{} on {}: not checked: {gap}", run.scenario, run.versions()))
+        });
+        parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
+        for run in runs.iter().filter(|run| !run.is_as_expected()) {
+            let mut lines = Vec::new();
+            if let Some(cause) = &run.details.cause {
+                lines.push(format!("- **cause**: {}", escape(&cause.headline())));
+                lines.extend(
+                    cause
+                        .evidence()
+                        .iter()
+                        .map(|line| format!("  - {}", escape(line))),
+                );
+            }
+            let findings = run.report.findings.iter();
+            lines.extend(findings.map(|finding| {
+                format!(
+                    "- {}: {}",
+                    finding_label(finding.result),
+                    escape(&finding.text)
+                )
+            }));
+            parts.push(format!(
+                "**{} on {}**: {}, {}:\n\n{}",
+                escape(&run.scenario),
+                escape(&run.versions()),
+                run.result(),
+                escape(&run.difference()),
+                lines.join("\n")
+            ));
+        }
+        parts.join("\n\n") + "\n"
     }
-    parts.join("\n\n") + "\n"
 }
 
 /// Formats a restore test: the result, the streams, failed checks with their meaning, and remarks.

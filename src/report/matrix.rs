@@ -12,74 +12,75 @@ use crate::model::TestResult;
 /// Explains the marks in the cells.
 const LEGEND: &str = "! unexpected result   k known failure   s known failure in some runs   ~ different results   - not run";
 
-/// Formats a matrix as text: the comparison if it has two versions, the table, the unexpected results, and the counts.
-/// Changes since an earlier matrix are marked.
-pub fn matrix_text(table: &Table, earlier: Option<&Table>) -> String {
-    matrix_text_with_skipped(table, earlier, &[])
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MatrixReport<'a> {
+    pub(crate) table: &'a Table,
+    /// The changes since this table are marked.
+    pub(crate) earlier: Option<&'a Table>,
+    pub(crate) skipped: &'a [SkippedDrill],
 }
 
-pub(crate) fn matrix_text_with_skipped(
-    table: &Table,
-    earlier: Option<&Table>,
-    skipped: &[SkippedDrill],
-) -> String {
-    let mut text_table = text_table(table, earlier);
-    text_table
-        .load_style(NOTHING)
-        .set_content_arrangement(ContentArrangement::Dynamic);
-    let mut parts = comparison_text(table);
-    parts.extend([text_table.to_string(), LEGEND.to_owned()]);
-    let unexpected = unexpected_results(table);
-    if !unexpected.is_empty() {
-        parts.push(unexpected.join("\n"));
+impl MatrixReport<'_> {
+    pub(crate) fn text(self) -> String {
+        let Self {
+            table,
+            earlier,
+            skipped,
+        } = self;
+        let mut text_table = text_table(table, earlier);
+        text_table
+            .load_style(NOTHING)
+            .set_content_arrangement(ContentArrangement::Dynamic);
+        let mut parts = comparison_text(table);
+        parts.extend([text_table.to_string(), LEGEND.to_owned()]);
+        let unexpected = unexpected_results(table);
+        if !unexpected.is_empty() {
+            parts.push(unexpected.join("\n"));
+        }
+        if !skipped.is_empty() {
+            parts.push(skipped_lines(skipped).join("\n"));
+        }
+        parts.push(matrix_counts(table) + &skipped_count(skipped));
+        parts.join("\n\n")
     }
-    if !skipped.is_empty() {
-        parts.push(skipped_lines(skipped).join("\n"));
-    }
-    parts.push(matrix_counts(table) + &skipped_count(skipped));
-    parts.join("\n\n")
-}
 
-/// Formats a matrix in Markdown, with the known failures.
-pub fn matrix_markdown(table: &Table, earlier: Option<&Table>) -> String {
-    matrix_markdown_with_skipped(table, earlier, &[])
-}
-
-pub(crate) fn matrix_markdown_with_skipped(
-    table: &Table,
-    earlier: Option<&Table>,
-    skipped: &[SkippedDrill],
-) -> String {
-    let mut parts = comparison_markdown(table);
-    parts.extend([
-        markdown_table(&text_table(table, earlier)),
-        format!(
-            "{LEGEND}\n\n{}{}",
-            matrix_counts(table),
-            skipped_count(skipped)
-        ),
-    ]);
-    parts.extend(
-        markdown_list(&skipped_lines(skipped)).map(|list| format!("Skipped drills:\n\n{list}")),
-    );
-    let known: Vec<_> = table
-        .cells()
-        .filter_map(|(row, version, cell)| {
-            let because = cell.expected.cause()?;
-            let text = format!("{} on {version}: {because}", row.scenario);
-            Some(format!("- {}", escape(&text)))
-        })
-        .collect();
-    if !known.is_empty() {
-        parts.push(format!("Known failures:\n\n{}", known.join("\n")));
+    pub(crate) fn markdown(self) -> String {
+        let Self {
+            table,
+            earlier,
+            skipped,
+        } = self;
+        let mut parts = comparison_markdown(table);
+        parts.extend([
+            markdown_table(&text_table(table, earlier)),
+            format!(
+                "{LEGEND}\n\n{}{}",
+                matrix_counts(table),
+                skipped_count(skipped)
+            ),
+        ]);
+        parts.extend(
+            markdown_list(&skipped_lines(skipped)).map(|list| format!("Skipped drills:\n\n{list}")),
+        );
+        let known: Vec<_> = table
+            .cells()
+            .filter_map(|(row, version, cell)| {
+                let because = cell.expected.cause()?;
+                let text = format!("{} on {version}: {because}", row.scenario);
+                Some(format!("- {}", escape(&text)))
+            })
+            .collect();
+        if !known.is_empty() {
+            parts.push(format!("Known failures:\n\n{}", known.join("\n")));
+        }
+        let unexpected = unexpected_results(table);
+        if !unexpected.is_empty() {
+            let unexpected = unexpected.iter().map(|text| format!("- {}", escape(text)));
+            let unexpected: Vec<_> = unexpected.collect();
+            parts.push(format!("Unexpected results:\n\n{}", unexpected.join("\n")));
+        }
+        parts.join("\n\n")
     }
-    let unexpected = unexpected_results(table);
-    if !unexpected.is_empty() {
-        let unexpected = unexpected.iter().map(|text| format!("- {}", escape(text)));
-        let unexpected: Vec<_> = unexpected.collect();
-        parts.push(format!("Unexpected results:\n\n{}", unexpected.join("\n")));
-    }
-    parts.join("\n\n")
 }
 
 /// Creates a table with a row for each drill and a column for each server version.

@@ -12,11 +12,11 @@ use time::format_description::well_known::Rfc3339;
 
 use super::audit::{AuditReport, AuditView};
 use super::printable::printable_in_file;
+use super::runs::RunsReport;
 use super::skipped::skipped_labels;
 use super::writer_status::{Target, WriterStatus};
-use crate::checker::{Details, RunRecord};
+use crate::checker::Run;
 use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
-use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
 use lifeboat_engine::audit::{self, Severity, coverage, messages_since};
@@ -122,65 +122,58 @@ fn timestamp(text: &str) -> Option<f64> {
     Some(seconds.as_seconds_f64())
 }
 
-/// Formats the last run of each drill on each server version.
-///
-/// # Errors
-/// Does not fail in practice, because the text is written to memory.
-pub fn runs_as_metrics(runs: &[RunRecord]) -> Result<String, fmt::Error> {
-    metrics_with_skipped(runs, &[])
-}
-
-pub(crate) fn metrics_with_skipped(
-    runs: &[RunRecord],
-    skipped: &[SkippedDrill],
-) -> Result<String, fmt::Error> {
-    let mut metrics = Metrics::new("lifeboat_drill");
-    let skips = metrics.numbers("skipped", "1 for a selected drill that did not run");
-    for drill in skipped {
-        set(&skips, &skipped_labels(drill), 1.0);
-    }
-    let help = "1 for the result of the last run, 0 for other results";
-    let result = metrics.numbers("result", help);
-    let help = "Whether the last run had the expected result";
-    let expected = metrics.numbers("as_expected", help);
-    let lost = metrics.numbers("lost_messages", "Lost acknowledged messages");
-    let recovery = metrics.seconds("recovery", "Recovery time after the first fault");
-    let help = "Age of the oldest lost message at the time of the fault";
-    let point = metrics.seconds("recovery_point", help);
-    let help = "Messages that were acknowledged after the fault, and lost during the recovery";
-    let destroyed = metrics.numbers("destroyed_in_recovery_messages", help);
-    let help = "Longest time without an acknowledged publish";
-    let outage = metrics.seconds("write_outage", help);
-    let began = metrics.seconds("began_timestamp", "Start of the last run");
-    // Later runs replace earlier ones, so they must be in the order of their start.
-    let mut runs: Vec<_> = runs.iter().collect();
-    runs.sort_by(|a, b| {
-        let began = |run: &RunRecord| timestamp(&run.began_at).unwrap_or(f64::MIN);
-        began(a).total_cmp(&began(b))
-    });
-    for run in runs {
-        let labels = vec![
-            ("drill", run.scenario.clone()),
-            ("guarantee", run.guarantee.clone()),
-            old_guarantee_label(&run.scenario, &run.guarantee),
-            ("server", run.server.clone()),
-        ];
-        let metrics = &run.report.metrics;
-        set_result(&result, &labels, run.result());
-        let is_expected = f64::from(u8::from(run.is_as_expected()));
-        set(&expected, &labels, is_expected);
-        // If a stream could not be read, its losses are unknown.
-        let is_read = metrics.unread_streams == 0;
-        set(&lost, &labels, is_read.then_some(count(metrics.lost)));
-        set(&recovery, &labels, metrics.recovery_seconds);
-        if let Some(more) = Details::read(&run.artifacts).recovery.filter(|_| is_read) {
-            set(&point, &labels, more.recovery_point_seconds);
-            set(&destroyed, &labels, count(more.destroyed_in_recovery));
+impl RunsReport<'_> {
+    /// Has the last run of each drill on each server version.
+    pub(crate) fn metrics(self) -> Result<String, fmt::Error> {
+        let Self { runs, skipped } = self;
+        let mut metrics = Metrics::new("lifeboat_drill");
+        let skips = metrics.numbers("skipped", "1 for a selected drill that did not run");
+        for drill in skipped {
+            set(&skips, &skipped_labels(drill), 1.0);
         }
-        set(&outage, &labels, metrics.write_outage_seconds);
-        set(&began, &labels, timestamp(&run.began_at));
+        let help = "1 for the result of the last run, 0 for other results";
+        let result = metrics.numbers("result", help);
+        let help = "Whether the last run had the expected result";
+        let expected = metrics.numbers("as_expected", help);
+        let lost = metrics.numbers("lost_messages", "Lost acknowledged messages");
+        let recovery = metrics.seconds("recovery", "Recovery time after the first fault");
+        let help = "Age of the oldest lost message at the time of the fault";
+        let point = metrics.seconds("recovery_point", help);
+        let help = "Messages that were acknowledged after the fault, and lost during the recovery";
+        let destroyed = metrics.numbers("destroyed_in_recovery_messages", help);
+        let help = "Longest time without an acknowledged publish";
+        let outage = metrics.seconds("write_outage", help);
+        let began = metrics.seconds("began_timestamp", "Start of the last run");
+        // Later runs replace earlier ones, so they must be in the order of their start.
+        let mut runs: Vec<_> = runs.iter().collect();
+        runs.sort_by(|a, b| {
+            let began = |run: &Run| timestamp(&run.began_at).unwrap_or(f64::MIN);
+            began(a).total_cmp(&began(b))
+        });
+        for run in runs {
+            let labels = vec![
+                ("drill", run.scenario.clone()),
+                ("guarantee", run.guarantee.clone()),
+                old_guarantee_label(&run.scenario, &run.guarantee),
+                ("server", run.server.clone()),
+            ];
+            let metrics = &run.report.metrics;
+            set_result(&result, &labels, run.result());
+            let is_expected = f64::from(u8::from(run.is_as_expected()));
+            set(&expected, &labels, is_expected);
+            // If a stream could not be read, its losses are unknown.
+            let is_read = metrics.unread_streams == 0;
+            set(&lost, &labels, is_read.then_some(count(metrics.lost)));
+            set(&recovery, &labels, metrics.recovery_seconds);
+            if let Some(more) = run.details.recovery.as_ref().filter(|_| is_read) {
+                set(&point, &labels, more.recovery_point_seconds);
+                set(&destroyed, &labels, count(more.destroyed_in_recovery));
+            }
+            set(&outage, &labels, metrics.write_outage_seconds);
+            set(&began, &labels, timestamp(&run.began_at));
+        }
+        metrics.text()
     }
-    metrics.text()
 }
 
 /// Formats a restore test. The label of a live system's backup is `live`, because its path changes with every run.

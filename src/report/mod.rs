@@ -23,10 +23,12 @@ mod printable;
 pub(crate) mod qualification;
 pub(crate) mod recovery;
 mod reference;
+mod released;
 mod repair;
 mod repository;
 mod restore_test;
 mod restored;
+mod runs;
 mod salvage;
 mod saved;
 mod servers;
@@ -56,20 +58,20 @@ pub(crate) use explore::{
 };
 pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
-pub(crate) use junit::junit_with_skipped;
-pub use junit::runs_as_junit;
 pub use lab::{lab_text, lab_welcome};
 pub(crate) use lifeboat_drill::summary::app_answers;
 pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
-pub(crate) use markdown::markdown_with_skipped;
-pub use markdown::{restore_test_markdown, runs_markdown};
-pub use matrix::{matrix_counts, matrix_markdown, matrix_text};
-pub(crate) use matrix::{matrix_markdown_with_skipped, matrix_text_with_skipped};
-pub use metrics::{audit_as_metrics, restore_test_as_metrics, runs_as_metrics};
-pub(crate) use metrics::{metrics_with_skipped, writer_as_metrics};
+pub use markdown::restore_test_markdown;
+pub(crate) use matrix::MatrixReport;
+pub use matrix::matrix_counts;
+pub(crate) use metrics::writer_as_metrics;
+pub use metrics::{audit_as_metrics, restore_test_as_metrics};
 pub(crate) use printable::printable;
 pub use reference::{
     audit_reference, findings_reference, guarantees_reference, scenario_reference,
+};
+pub use released::{
+    matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics, runs_markdown, summary,
 };
 pub(crate) use repair::{consumer_text, republish_lacks, republish_notes, republish_text};
 pub(crate) use repository::{
@@ -81,6 +83,7 @@ pub(crate) use restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, plan_json,
     plan_text, restore_json, restore_text,
 };
+pub(crate) use runs::RunsReport;
 pub(crate) use salvage::{salvage_rows, salvage_text};
 pub(crate) use saved::{
     account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
@@ -92,8 +95,6 @@ pub(crate) use system::{
     system_point_json, system_point_text, system_restore_json, system_restore_text,
     system_round_json, system_round_text, system_verification_json, system_verification_text,
 };
-pub use text::summary;
-pub(crate) use text::summary_with_skipped;
 pub(crate) use triage::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::drills::{Obstacle, ServiceDrill};
-use crate::checker::{DeliveryMetrics, Finding, RunRecord};
+use crate::checker::{DeliveryMetrics, Finding, Run};
 use crate::model::{FindingKind, TestResult};
 
 #[derive(Debug)]
@@ -21,7 +21,7 @@ pub(crate) struct ServiceResults {
 #[derive(Debug)]
 pub(crate) struct DrillRow {
     pub(crate) drill: ServiceDrill,
-    pub(crate) run: RunRecord,
+    pub(crate) run: Run,
     pub(crate) delivery: DeliveryMetrics,
 }
 

@@ -74,7 +74,14 @@ fn drill_of_a_service() {
 #[test]
 fn metrics_of_drills() {
     let runs = ["passed", "wrong-user"].map(recorded);
-    assert_snapshot!(report::runs_as_metrics(&runs).unwrap());
+    let metrics = report::runs_as_metrics(&runs).unwrap();
+    // The series of a metric come in any order.
+    let mut series: Vec<_> = metrics
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .collect();
+    series.sort_unstable();
+    assert_snapshot!(series.join("\n"));
 }
 
 #[test]

@@ -4,6 +4,8 @@ use lifeboat::checker::{Finding, RunRecord};
 use lifeboat::model::{FindingKind, TestResult};
 use lifeboat::report::{runs_as_metrics, runs_markdown, summary};
 
+use crate::support::Lifeboat;
+
 fn recorded_run() -> RunRecord {
     let result = include_str!("../compat/samples/result-3/drill/rolled-back/result.json");
     serde_json::from_str(result).unwrap()
@@ -51,4 +53,21 @@ fn report_files_have_no_control_characters() {
     }];
     assert!(runs_markdown(&runs).contains(r"a\u001bc"));
     assert!(runs_as_metrics(&runs).unwrap().contains(r#""a\\u001bc""#));
+}
+
+#[test]
+fn damaged_result_of_a_matrix_is_an_error() {
+    let lifeboat = Lifeboat::new();
+    let line = include_str!("../compat/samples/result-3/matrix/results.jsonl");
+    let run: serde_json::Value = serde_json::from_str(line).unwrap();
+    let artifacts = run["run"]["artifacts"].as_str().unwrap();
+    lifeboat.scenario("results.jsonl", &line.replace(artifacts, "."));
+    let _failed = lifeboat.call(&["maintain", "merge", "."]).expect_code(10);
+
+    lifeboat.scenario("result.json", "{\"coverage\": [");
+    let error = lifeboat
+        .call(&["maintain", "merge", "."])
+        .expect_code(2)
+        .stderr;
+    assert!(error.contains("cannot read ./result.json"), "{error}");
 }

@@ -9,35 +9,26 @@ use futures_util::StreamExt as _;
 use lifeboat_harness::{Runtime, ServerBinary, ServerRequest, choose_version};
 use semver::Version;
 
-use super::matrix_files::{TABLE, TrackRecord, read_table};
+use super::matrix_files::{TABLE, TrackRecord};
+use super::matrix_output::{Destination, JUNIT, MARKDOWN};
 use super::partition_file::write_partition;
-use super::scenarios::{Runner, exit_of, find_binary, find_engine, run_name, select};
-use super::selection::{Selection, announce, exit_with_skipped, unfinished};
+use super::scenarios::{Runner, find_binary, find_engine, run_name, select};
+use super::selection::{Selection, announce, unfinished};
 use super::server_config;
-use crate::checker::RunRecord;
-use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs, TableArgs};
-use crate::command::output::print_result;
-use crate::command::report_files::{MetricsFile, write_atomically};
+use crate::checker::Run;
+use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs};
+use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
-use crate::compat::drill_data::documents::MATRIX;
 use crate::exit::Exit;
 use crate::matrix::{
     PARTITION, Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, SkipCause, SkipList,
-    SkippedDrill, Table, UNFINISHED, plan, repetitions,
-};
-use crate::model::quote_path;
-use crate::report::{
-    MatrixOutput, junit_with_skipped, matrix_markdown_with_skipped, matrix_text_with_skipped,
-    metrics_with_skipped,
+    SkippedDrill, UNFINISHED, plan, repetitions,
 };
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
 use lifeboat_archive::model::count;
 use lifeboat_check::format::with_format;
-
-const MARKDOWN: &str = "matrix.md";
-const JUNIT: &str = "junit.xml";
 
 /// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.
 const MAX_REPEAT: u16 = 10;
@@ -200,14 +191,14 @@ impl<'a> MatrixRunner<'a> {
             // The resource pool limits how many run at once.
             .buffer_unordered(planned.len().max(1))
             .enumerate();
-        while let Some((index, (one, record))) = running.next().await {
-            results.add(self.key(one), &one.source.scenario.about, record?)?;
+        while let Some((index, (one, run))) = running.next().await {
+            results.add(self.key(one), &one.source.scenario.about, run?.record)?;
             ui::status(&format!("{} of {} runs", index + 1, planned.len()));
         }
         Ok(())
     }
 
-    async fn run_one(&self, one: &PlannedRun) -> Result<RunRecord, Failure> {
+    async fn run_one(&self, one: &PlannedRun) -> Result<Run, Failure> {
         let server = self.servers.get(&one.server).ok_or_else(|| {
             let text = format!("nats-server {} was not found", one.server);
             Failure::new(Exit::Unexpected, text)
@@ -271,80 +262,6 @@ fn can_run(drills: &[SkippedDrill], run: &PlannedRun) -> bool {
         .iter()
         .filter(|drill| drill.cause == SkipCause::Machine);
     skipped.all(|drill| drill.scenario != run.source.scenario.name)
-}
-
-/// Where the table of a matrix is written.
-pub(crate) struct Destination<'a> {
-    /// An earlier table, to mark changes.
-    earlier: Option<Table>,
-    out: Option<&'a Path>,
-    metrics: MetricsFile,
-    as_json: bool,
-    fail_on_known: bool,
-}
-
-impl<'a> Destination<'a> {
-    /// Reads the earlier table, and checks that the metrics can be written.
-    pub(crate) fn open(args: &TableArgs, out: Option<&'a Path>) -> Result<Self, Failure> {
-        Ok(Self {
-            earlier: args.against.as_deref().map(read_table).transpose()?,
-            out,
-            metrics: MetricsFile::create(args.metrics.as_deref())?,
-            as_json: args.json,
-            fail_on_known: args.fail_on_known,
-        })
-    }
-
-    pub(crate) fn write(self, results: &Results, skipped: &[SkippedDrill]) -> Outcome {
-        let mut runs: Vec<RunRecord> = results.runs().map(|(_, run)| run.clone()).collect();
-        if self.fail_on_known {
-            runs.iter_mut().for_each(RunRecord::reject_known_failure);
-        }
-        let table = Table::from_runs(results.runs().map(|(about, _)| about).zip(&runs));
-        self.write_files(&table, &runs, skipped)?;
-        let text = || matrix_text_with_skipped(&table, self.earlier.as_ref(), skipped);
-        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
-        print_result(self.as_json, || document, text)?;
-        self.metrics
-            .write(|| metrics_with_skipped(&runs, skipped))?;
-        if let Some(out) = self.out {
-            ui::status(&format!("\nresults: {}", out.display()));
-            ui::status(&format!("HTML report: lifeboat report {}", quote_path(out)));
-        }
-        Ok(exit_with_skipped(exit_of(&runs), skipped))
-    }
-
-    /// Writes empty results, so that CI jobs always find the files.
-    fn write_empty(self, skipped: &[SkippedDrill]) -> Outcome {
-        ui::status("nothing to run");
-        let table = Table::default();
-        self.write_files(&table, &[], skipped)?;
-        if self.as_json {
-            let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
-            print_result(true, || document, String::new)?;
-        }
-        self.metrics.write(|| metrics_with_skipped(&[], skipped))?;
-        Ok(exit_with_skipped(Exit::Done, skipped))
-    }
-
-    fn write_files(
-        &self,
-        table: &Table,
-        runs: &[RunRecord],
-        skipped: &[SkippedDrill],
-    ) -> Result<(), Failure> {
-        if let Some(out) = self.out {
-            fs::create_dir_all(out)?;
-            let json = MATRIX.with_old_keys(&MatrixOutput::new(table, skipped))?;
-            let json = serde_json::to_string_pretty(&json)?;
-            let markdown = matrix_markdown_with_skipped(table, self.earlier.as_ref(), skipped);
-            let junit = junit_with_skipped(runs, skipped)?;
-            for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {
-                fs::write(out.join(name), text)?;
-            }
-        }
-        Ok(())
-    }
 }
 
 pub(crate) fn versions(texts: &[String]) -> Result<Vec<Version>, Failure> {

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use lifeboat_archive::model::count;
 
-use super::matrix::Destination;
 use super::matrix_files::TrackRecord;
+use super::matrix_output::Destination;
 use super::partition_file::{Content, read_partition};
 use crate::cli::Merge;
 use crate::command::{Failure, Outcome};

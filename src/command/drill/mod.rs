@@ -7,6 +7,7 @@ pub(super) mod init;
 pub(super) mod kubernetes;
 pub(super) mod matrix;
 mod matrix_files;
+mod matrix_output;
 pub(super) mod merge;
 pub(super) mod negative_control;
 pub(super) mod overrides;

@@ -5,7 +5,7 @@ use semver::Version;
 
 use super::scenarios::{Runner, find_server, select};
 use super::selection::{Selection, exit_with_skipped, unfinished};
-use crate::checker::{Finding, FindingKind, RunRecord};
+use crate::checker::{Finding, FindingKind, Run};
 use crate::cli::NegativeControl;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
@@ -48,7 +48,7 @@ pub(crate) async fn run(options: NegativeControl) -> Outcome {
         ..source
     });
     let controls: Vec<Source> = controls.collect();
-    let runs: Vec<RunRecord> = futures_util::stream::iter(&controls)
+    let runs: Vec<Run> = futures_util::stream::iter(&controls)
         .map(|source| runner.run(source, &server, &source.scenario.name))
         .buffered(controls.len().max(1))
         .try_collect()
@@ -75,7 +75,7 @@ fn skip(selection: &Selection<'_>, source: &Source, server: &Version) -> Option<
     Some(drill)
 }
 
-fn describe((control, run): &(Control, RunRecord)) -> String {
+fn describe((control, run): &(Control, Run)) -> String {
     let name = &run.scenario;
     if let Some(reason) = refutation(*control, &run.report.findings) {
         let shown = match control {
@@ -119,10 +119,9 @@ fn refutation(control: Control, findings: &[Finding]) -> Option<&str> {
 }
 
 /// Success if every control fails.
-fn exit_of(runs: &[(Control, RunRecord)]) -> Outcome {
-    let is_refuted = |(control, run): &(Control, RunRecord)| {
-        refutation(*control, &run.report.findings).is_some()
-    };
+fn exit_of(runs: &[(Control, Run)]) -> Outcome {
+    let is_refuted =
+        |(control, run): &(Control, Run)| refutation(*control, &run.report.findings).is_some();
     if runs.iter().any(|(_, run)| run.result() == TestResult::Pass) {
         Ok(Exit::Failed)
     } else if !runs.iter().all(is_refuted) {

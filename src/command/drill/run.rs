@@ -11,7 +11,7 @@ use lifeboat_kubernetes::Context;
 use super::kubernetes;
 use super::scenarios::{Runner, choose_server, exit_of, find_server, print_runs, run_name, select};
 use super::selection::{Selection, announce, exit_with_skipped, unfinished};
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::cli::DrillRun;
 use crate::command::interrupt::interruption;
 use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
@@ -21,7 +21,7 @@ use crate::exit::Exit;
 use crate::html_report::HtmlReport;
 use crate::matrix::{SkipCause, SkippedDrill};
 use crate::model::quote_path;
-use crate::report::{junit_with_skipped, markdown_with_skipped, metrics_with_skipped};
+use crate::report::RunsReport;
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
@@ -139,7 +139,7 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
         })
         // The resource pool limits how many run at once.
         .buffer_unordered((sources.len() * rounds).max(1));
-    let mut runs: Vec<(usize, RunRecord)> = Vec::new();
+    let mut runs: Vec<(usize, Run)> = Vec::new();
     let failure = loop {
         let finished = tokio::select! {
             finished = running.next() => finished,
@@ -154,19 +154,21 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
     // This stops the servers of the others.
     drop(running);
     runs.sort_by_key(|(index, _)| *index);
-    let mut runs: Vec<RunRecord> = runs.into_iter().map(|(_, run)| run).collect();
+    let mut runs: Vec<Run> = runs.into_iter().map(|(_, run)| run).collect();
     if options.fail_on_known {
-        runs.iter_mut().for_each(RunRecord::reject_known_failure);
+        runs.iter_mut().for_each(|run| run.reject_known_failure());
     }
-    skipped.retain(|drill| drill.lacks_runs(&runs));
-    print_runs(&runs, &skipped, options.json)?;
+    skipped.retain(|drill| drill.lacks_runs(runs.iter().map(|run| &run.record)));
+    let report = RunsReport {
+        runs: &runs,
+        skipped: &skipped,
+    };
+    print_runs(report, options.json)?;
     reports.write(|| ReportTexts {
-        junit: junit_with_skipped(&runs, &skipped),
-        markdown: markdown_with_skipped(&runs, &skipped),
+        junit: report.junit(),
+        markdown: report.markdown(),
         // Without all drills, the earlier metrics stay.
-        metrics: failure
-            .is_none()
-            .then(|| metrics_with_skipped(&runs, &skipped)),
+        metrics: failure.is_none().then(|| report.metrics()),
     })?;
     advise_repetition(&runs, &sources, &servers);
     if options.html {
@@ -191,7 +193,7 @@ fn new_runner(options: &DrillRun, servers: &Servers) -> Runner {
     }
 }
 
-fn write_html(run: &RunRecord) -> Result<(), Failure> {
+fn write_html(run: &Run) -> Result<(), Failure> {
     let report = HtmlReport::from_artifacts(&run.artifacts)?;
     write_atomically(&report.default_path, &report.html)?;
     ui::status(&format!(
@@ -203,7 +205,7 @@ fn write_html(run: &RunRecord) -> Result<(), Failure> {
 }
 
 /// The copy of a scenario in the artifacts lacks its scripts and its server configuration, so only the original repeats a run.
-fn advise_repetition(runs: &[RunRecord], sources: &[Source], servers: &Servers) {
+fn advise_repetition(runs: &[Run], sources: &[Source], servers: &Servers) {
     let Servers::Local(binary, runtime) = servers else {
         return;
     };

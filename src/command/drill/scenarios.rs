@@ -13,7 +13,7 @@ use semver::Version;
 use serde_json::Value;
 
 use super::server_config;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
@@ -21,11 +21,10 @@ use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_access, check_configs};
 use crate::exit::Exit;
-use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
 use crate::report::{
-    RunsOutput, describe_definitions, drill_json, drills_on_terminal, drills_text, groups_text,
-    summary_with_skipped,
+    RunsOutput, RunsReport, describe_definitions, drill_json, drills_on_terminal, drills_text,
+    groups_text,
 };
 use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
@@ -121,7 +120,7 @@ impl Runner {
         source: &Source,
         server: &ServerBinary,
         name: &str,
-    ) -> Result<RunRecord, Failure> {
+    ) -> Result<Run, Failure> {
         let _permit = self.pool.acquire(ResourceCost::of(&source.scenario)).await;
         let settings = DrillSettings {
             server: server.clone(),
@@ -131,9 +130,9 @@ impl Runner {
             offline: self.offline,
         };
         let listener = Arc::new(self.progress.start(name, &source.scenario.about));
-        let record = run_drill(source, &settings, Arc::clone(&listener) as _).await?;
-        listener.finish(&record);
-        Ok(record)
+        let run = run_drill(source, &settings, Arc::clone(&listener) as _).await?;
+        listener.finish(&run);
+        Ok(run)
     }
 
     /// Like [`Self::run`], in a new namespace.
@@ -142,18 +141,18 @@ impl Runner {
         source: &Source,
         context: &Context,
         name: &str,
-    ) -> Result<RunRecord, Failure> {
+    ) -> Result<Run, Failure> {
         let _permit = self.pool.acquire(ResourceCost::of(&source.scenario)).await;
         let listener = Arc::new(self.progress.start(name, &source.scenario.about));
-        let record = run_on_kubernetes(
+        let run = run_on_kubernetes(
             source,
             context,
             (&self.artifacts, self.seed),
             Arc::clone(&listener) as _,
         )
         .await?;
-        listener.finish(&record);
-        Ok(record)
+        listener.finish(&run);
+        Ok(run)
     }
 }
 
@@ -210,17 +209,11 @@ pub(crate) fn report_old_words(path: &Path, scenario: &Scenario) {
 }
 
 /// Prints finished runs.
-pub(crate) fn print_runs(
-    runs: &[RunRecord],
-    skipped: &[SkippedDrill],
-    as_json: bool,
-) -> Result<(), Failure> {
+pub(crate) fn print_runs(report: RunsReport<'_>, as_json: bool) -> Result<(), Failure> {
     if !as_json {
-        return Ok(ui::print(&ui::wrap_indented(&summary_with_skipped(
-            runs, skipped,
-        )))?);
+        return Ok(ui::print(&ui::wrap_indented(&report.text()))?);
     }
-    let document = RUNS.with_old_keys(&RunsOutput::new(runs, skipped))?;
+    let document = RUNS.with_old_keys(&RunsOutput::new(report))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)
 }
 
@@ -329,7 +322,7 @@ pub(crate) async fn find_binary(args: &ServerArgs) -> Result<ServerBinary, Failu
 }
 
 /// Success if all results are as expected, otherwise the worst unexpected result.
-pub(crate) fn exit_of(runs: &[RunRecord]) -> Exit {
+pub(crate) fn exit_of(runs: &[Run]) -> Exit {
     if runs.is_empty() {
         ui::status("no drill was run");
         return Exit::Inconclusive;

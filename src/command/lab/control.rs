@@ -6,13 +6,14 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::cli::{LabDown, LabName, LabStep, StepArgs};
 use crate::command::drill::scenarios::{exit_of, print_runs};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::history::StepResult;
 use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir};
+use crate::report::RunsReport;
 use crate::ui;
 
 /// What a step prints with `--json`.
@@ -147,7 +148,7 @@ pub(crate) async fn down(options: &LabDown) -> Outcome {
         ui::status("no lab is running");
     }
     if !runs.is_empty() || (names.is_empty() && options.json) {
-        print_runs(&runs, &[], options.json)?;
+        print_runs(RunsReport::of(&runs), options.json)?;
     }
     match last_failure {
         Some(failure) => Err(failure),
@@ -157,7 +158,7 @@ pub(crate) async fn down(options: &LabDown) -> Outcome {
 }
 
 /// Returns the run, unless it was discarded.
-async fn end_lab(name: &str, discard: bool) -> Result<Option<RunRecord>, Failure> {
+async fn end_lab(name: &str, discard: bool) -> Result<Option<Run>, Failure> {
     let request = if discard {
         Request::Discard
     } else {

@@ -22,7 +22,7 @@ use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::lab::{LabStatus, Response, RuntimeDir};
-use crate::report::{lab_welcome, summary};
+use crate::report::{RunsReport, lab_welcome};
 use crate::scenario::{Catalog, ScenarioRecorder};
 use crate::spec::Diagnostic;
 use crate::ui;
@@ -229,7 +229,7 @@ async fn wait_ready(process: &mut Child, directory: &RuntimeDir) -> Result<LabSt
             return Ok(*status);
         }
         if let Response::Finished { run } = response {
-            let text = format!("the lab did not start\n{}", summary(&[*run]));
+            let text = format!("the lab did not start\n{}", RunsReport::of(&[*run]).text());
             return Err(Failure::new(Exit::NotReady, text));
         }
         ui::status(&progress_text(response)?);

@@ -15,6 +15,7 @@ mod index;
 mod metrics;
 mod record;
 mod rules;
+mod run;
 mod runbook;
 mod state;
 mod thinning;
@@ -36,6 +37,7 @@ pub use {
     history_file::check_file,
     index::{HistoryIndex, Replica, StreamIndex},
     metrics::{RecoveryMetrics, count_consumed, losses, recovery_span, waited_span, write_outage},
+    run::{DamagedResult, Run},
     runbook::RunbookFailure,
     state::{Model, Reason},
     verdict::{Checked, Details, judge},

@@ -1,4 +1,4 @@
-//! The record of one run of a drill, which is stored in its artifacts and used by all reports.
+//! The released part of the result of a drill.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::finding::CheckReport;
-use super::verdict::Details;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 
 /// One run of a drill.
@@ -42,17 +41,6 @@ impl RunRecord {
     /// Returns the result of the run.
     pub fn result(&self) -> TestResult {
         self.report.result
-    }
-
-    /// Names the versions that the nodes ran, such as `2.12.4, 2.12.5`.
-    #[doc(hidden)]
-    pub fn versions(&self) -> String {
-        let versions = Details::read(&self.artifacts).servers;
-        if versions.is_empty() {
-            self.server.clone()
-        } else {
-            versions.join(", ")
-        }
     }
 
     /// Whether the result is the expected one.

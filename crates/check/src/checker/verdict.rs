@@ -6,8 +6,6 @@
 //! publishes, and otherwise to all streams together. A mirror or source needs as many messages to compare, unless its
 //! upstream is a queue or a bucket, which stores fewer.
 
-use std::path::Path;
-
 use serde::{Deserialize, Serialize};
 
 use super::apps::AppMetrics;
@@ -43,14 +41,6 @@ pub struct Details {
     /// The versions that the nodes ran.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
-}
-
-impl Details {
-    /// Reads them from the artifacts of a run, as far as it has some.
-    pub fn read(artifacts: &Path) -> Self {
-        let text = std::fs::read(artifacts.join("result.json")).unwrap_or_default();
-        serde_json::from_slice(&text).unwrap_or_default()
-    }
 }
 
 /// The report of a drill, and what is stored beside it.

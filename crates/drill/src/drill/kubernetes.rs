@@ -11,7 +11,7 @@ use lifeboat_kubernetes::{Chart, Summary};
 use super::run::{DrillError, Site, run_and_check, unknown_server};
 use super::script::Steps;
 use super::stage::{OnHang, Stage};
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::environment::{
     Clusters, KubeContext, ProgressListener, Release, charts_of, check_charts,
 };
@@ -50,7 +50,7 @@ pub fn run_on_kubernetes<'a>(
     context: &'a KubeContext,
     (artifacts_root, seed): (&'a Path, Option<u64>),
     listener: Arc<dyn ProgressListener>,
-) -> LocalBoxFuture<'a, Result<RunRecord, DrillError>> {
+) -> LocalBoxFuture<'a, Result<Run, DrillError>> {
     let site = Site {
         server: None,
         runtime: KUBERNETES.to_owned(),

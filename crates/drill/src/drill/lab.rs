@@ -16,7 +16,7 @@ use super::run::{DrillError, run};
 use super::script::Script;
 use super::stage::OnHang;
 use super::step_sequence::{heal_network, run_step};
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::environment::{DrillContext, DrillSettings, Guests, ProgressListener, Publisher};
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
@@ -44,7 +44,7 @@ pub async fn run_lab(
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
     channels: LabChannels,
-) -> Result<RunRecord, DrillError> {
+) -> Result<Run, DrillError> {
     let source = plan.recorder.source()?;
     source.check_for_lab()?;
     let mut script = Commands(Some((plan, channels)));

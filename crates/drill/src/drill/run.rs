@@ -19,7 +19,7 @@ use super::script::{Script, Steps};
 use super::stage::{OnHang, Stage};
 use super::step_sequence::SkipRule;
 use super::task_scope::TaskScope;
-use crate::checker::{Checked, Rules, RunRecord, check_file};
+use crate::checker::{Checked, Rules, Run, RunRecord, check_file};
 use crate::environment::{
     Artifacts, ArtifactsError, DrillSettings, NEEDS_KUBERNETES, ProgressListener,
 };
@@ -75,9 +75,9 @@ pub async fn run_drill(
     source: &Source,
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
-) -> Result<RunRecord, DrillError> {
-    let (record, _skipped) = run_skipping_steps(source, settings, listener, &[]).await?;
-    Ok(record)
+) -> Result<Run, DrillError> {
+    let (run, _skipped) = run_skipping_steps(source, settings, listener, &[]).await?;
+    Ok(run)
 }
 
 /// Like [`run_drill`], but `skip_rules` can skip steps. Also returns the indexes of the steps that did not
@@ -90,14 +90,14 @@ pub async fn run_skipping_steps(
     settings: &DrillSettings,
     listener: Arc<dyn ProgressListener>,
     skip_rules: &[SkipRule],
-) -> Result<(RunRecord, BTreeSet<usize>), DrillError> {
+) -> Result<(Run, BTreeSet<usize>), DrillError> {
     let mut script = Steps {
         steps: &source.scenario.steps,
         skip_rules,
         skipped: BTreeSet::new(),
     };
-    let record = run(source, settings, listener, OnHang::End, &mut script).await?;
-    Ok((record, script.skipped))
+    let finished = run(source, settings, listener, OnHang::End, &mut script).await?;
+    Ok((finished, script.skipped))
 }
 
 /// Runs a scenario with `script` in place of its steps.
@@ -107,7 +107,7 @@ pub(super) fn run<'a>(
     listener: Arc<dyn ProgressListener>,
     on_hang: OnHang,
     script: &'a mut dyn Script,
-) -> LocalBoxFuture<'a, Result<RunRecord, DrillError>> {
+) -> LocalBoxFuture<'a, Result<Run, DrillError>> {
     let site = Site {
         server: Some(&settings.server),
         runtime: settings.runtime.to_string(),
@@ -136,7 +136,7 @@ pub(super) async fn run_and_check(
     site: Site<'_>,
     (listener, on_hang): (Arc<dyn ProgressListener>, OnHang),
     execute: impl AsyncFnOnce(&Stage<'_>, &mut Option<Source>) -> Result<(), String>,
-) -> Result<RunRecord, DrillError> {
+) -> Result<Run, DrillError> {
     let started = Instant::now();
     let place = site
         .server
@@ -199,8 +199,9 @@ pub(super) async fn run_and_check(
         elapsed_seconds: started.elapsed().as_secs_f64(),
         artifacts: artifacts.root().to_owned(),
     };
-    artifacts.conclude(&record, &details)?;
-    Ok(record)
+    let run = Run { record, details };
+    artifacts.conclude(&run)?;
+    Ok(run)
 }
 
 /// Checks a history in its own thread, so that the timing of parallel drills is not affected.

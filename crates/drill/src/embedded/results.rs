@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::error::{ErrorKind, Result};
-use crate::checker::{AppMetrics, Coverage, DeliveryMetrics, Details, Finding, Metrics, RunRecord};
+use crate::checker::{AppMetrics, Coverage, DeliveryMetrics, Finding, Metrics, Run};
 use crate::model::{TestResult, quote_path};
 use crate::restore_test::RestoreTest as Record;
 use crate::summary::{restore_test_text, runs_text, service_failure};
@@ -13,78 +13,86 @@ use crate::summary::{restore_test_text, runs_text, service_failure};
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
 #[must_use = "a drill that failed is no error before `ensure_passed`"]
-pub struct DrillResult(RunRecord, Details, bool);
+pub struct DrillResult {
+    run: Run,
+    has_clients: bool,
+}
 
 impl DrillResult {
-    pub(super) fn new(record: RunRecord) -> Self {
-        let details = Details::read(&record.artifacts);
-        Self(record, details, false)
+    pub(super) fn new(run: Run) -> Self {
+        Self {
+            run,
+            has_clients: false,
+        }
     }
 
     /// States whether the test had clients of its own.
     pub(super) fn with_clients(self, has_clients: bool) -> Self {
-        Self(self.0, self.1, has_clients)
+        Self {
+            has_clients,
+            ..self
+        }
     }
 
     #[doc(hidden)]
-    pub fn record(&self) -> &RunRecord {
-        &self.0
+    pub fn record(&self) -> &Run {
+        &self.run
     }
 
     /// Whether the drill passed, failed or was inconclusive.
     pub fn result(&self) -> TestResult {
-        self.0.result()
+        self.run.result()
     }
 
     /// The violated expectations, and what could not be checked.
     pub fn findings(&self) -> &[Finding] {
-        &self.0.report.findings
+        &self.run.report.findings
     }
 
     /// The numbers of acknowledged and lost messages, the recovery time, and more.
     pub fn metrics(&self) -> &Metrics {
-        &self.0.report.metrics
+        &self.run.report.metrics
     }
 
     /// The time from the acknowledgement of the oldest lost message until the fault, which is zero without a loss.
     /// `None` without a fault, if a stream could not be read, or if one has nothing left from before the fault.
     pub fn recovery_point(&self) -> Option<Duration> {
-        Duration::try_from_secs_f64(self.1.recovery?.recovery_point_seconds?).ok()
+        Duration::try_from_secs_f64(self.run.details.recovery?.recovery_point_seconds?).ok()
     }
 
     /// The lost messages that the recovery destroyed, and not the fault.
     pub fn destroyed_in_recovery(&self) -> Option<u64> {
-        Some(self.1.recovery?.destroyed_in_recovery)
+        Some(self.run.details.recovery?.destroyed_in_recovery)
     }
 
     /// The stored messages of other clients than the workload.
     pub fn foreign_messages(&self) -> Option<u64> {
-        Some(self.1.recovery?.foreign_messages)
+        Some(self.run.details.recovery?.foreign_messages)
     }
 
     /// What each application and each [client](crate::RunningDrill::client) has published, received and lost.
     pub fn apps(&self) -> &[AppMetrics] {
-        &self.1.apps
+        &self.run.details.apps
     }
 
     /// What has become of the messages that applications and clients have sent. `None` unless all their traffic was recorded.
     pub fn delivery(&self) -> Option<&DeliveryMetrics> {
-        self.1.delivery.as_ref()
+        self.run.details.delivery.as_ref()
     }
 
     /// What was checked of each stream, consumer and application, and what was not.
     pub fn coverage(&self) -> &[Coverage] {
-        &self.1.coverage
+        &self.run.details.coverage
     }
 
     /// The version of nats-server.
     pub fn server_version(&self) -> &str {
-        &self.0.server
+        &self.run.server
     }
 
     /// The seed of all random choices.
     pub fn seed(&self) -> u64 {
-        self.0.seed
+        self.run.seed
     }
 
     /// The scenario file with the steps that ran, for [`Drill::load`](crate::Drill::load) or `lifeboat drill run`.
@@ -94,13 +102,13 @@ impl DrillResult {
 
     /// Lets no known failure of the scenario excuse the result, like `--fail-on-known`.
     pub fn fail_on_known(mut self) -> Self {
-        self.0.reject_known_failure();
+        self.run.reject_known_failure();
         self
     }
 
     /// The directory with the history and the logs, for `lifeboat report`.
     pub fn artifacts(&self) -> &Path {
-        &self.0.artifacts
+        &self.run.artifacts
     }
 
     /// Checks that the drill passed, or ended with a known failure of its scenario.
@@ -108,15 +116,15 @@ impl DrillResult {
     /// # Errors
     /// Otherwise, with the findings.
     pub fn ensure_passed(&self) -> Result {
-        if self.0.is_as_expected() {
+        if self.run.is_as_expected() {
             return Ok(());
         }
-        if let Some(text) = service_failure(&self.0, &self.1) {
+        if let Some(text) = service_failure(&self.run) {
             return Err(ErrorKind::of_unexpected(self.result()).error(text));
         }
         let (file, seed) = (quote_path(&self.scenario()), self.seed());
         let version = self.server_version();
-        let limit = match self.2 {
+        let limit = match self.has_clients {
             true => {
                 "A replay has the steps, but none of the streams and messages of the test's clients. For those, run the test again.\n"
             }
@@ -136,7 +144,7 @@ impl DrillResult {
 
 impl fmt::Display for DrillResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&runs_text(std::slice::from_ref(&self.0), &[]))
+        f.write_str(&runs_text(std::slice::from_ref(&self.run), &[]))
     }
 }
 

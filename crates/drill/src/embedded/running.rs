@@ -13,7 +13,7 @@ use super::log_keeper::LogKeeper;
 use super::node::Node;
 use super::results::DrillResult;
 use super::worker::Worker;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::drill::{LabChannels, LabClients, LabCommand, LabPlan, LabState, StepEnd, run_lab};
 use crate::environment::{DrillSettings, ProgressListener};
 use crate::history::{Observation, StepResult};
@@ -34,7 +34,7 @@ pub struct RunningDrill {
     has_clients: bool,
     /// It needs the worker, so it is dropped first.
     _logs: LogKeeper,
-    worker: Worker<RunRecord>,
+    worker: Worker<Run>,
 }
 
 /// How a client connects to the cluster of a drill.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use crate::artifacts::{create_run_directory, write_json};
-use crate::checker::{Details, RunRecord};
+use crate::checker::Run;
 use crate::model::TestResult;
 use crate::spec::{DEFINITIONS_COPY, Setup};
 use lifeboat_check::format::as_result;
@@ -160,25 +160,13 @@ impl Artifacts {
 
     /// Writes the result. Backups and stores are kept only if the result is unexpected: the history has everything
     /// that was read from them.
-    pub(crate) fn conclude(
-        &self,
-        record: &RunRecord,
-        details: &Details,
-    ) -> Result<(), ArtifactsError> {
-        #[derive(Serialize)]
-        struct Stored<'a> {
-            #[serde(flatten)]
-            record: &'a RunRecord,
-            #[serde(flatten)]
-            details: &'a Details,
-        }
-        let path = self.root.join("result.json");
-        let result = as_result(Stored { record, details });
-        write_json(&path, &result).map_err(ArtifactsError::at(&path))?;
-        if !record.is_as_expected() {
+    pub(crate) fn conclude(&self, run: &Run) -> Result<(), ArtifactsError> {
+        let path = self.root.join(Run::FILE);
+        write_json(&path, &as_result(run)).map_err(ArtifactsError::at(&path))?;
+        if !run.is_as_expected() {
             return Ok(());
         }
-        let monitoring = (record.result() == TestResult::Pass).then_some(MONITORING);
+        let monitoring = (run.result() == TestResult::Pass).then_some(MONITORING);
         for name in ["stores", "backups", "repository", "copies", "work", "tmp"]
             .into_iter()
             .chain(monitoring)

@@ -1,6 +1,6 @@
 //! Describes in words what each application did in a drill.
 
-use crate::checker::{AppMetrics, Details, RunRecord};
+use crate::checker::{AppMetrics, Run};
 use crate::spec::AppSpec;
 use lifeboat_archive::model::count;
 
@@ -8,9 +8,8 @@ use lifeboat_archive::model::count;
 const MAX_RANGES: usize = 3;
 
 /// Returns a paragraph for each application of a run.
-pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
-    let Details { apps, delivery, .. } = Details::read(&run.artifacts);
-    let has_other_losses = delivery.is_some_and(|delivery| {
+pub(super) fn paragraphs(run: &Run) -> Vec<String> {
+    let has_other_losses = run.details.delivery.as_ref().is_some_and(|delivery| {
         delivery.never_stored + delivery.given_up + delivery.not_processed.unwrap_or(0) > 0
     });
     let paragraph = |app: &AppMetrics| {
@@ -28,7 +27,7 @@ pub(super) fn paragraphs(run: &RunRecord) -> Vec<String> {
         lines.extend(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
         lines.join("\n")
     };
-    apps.iter().map(paragraph).collect()
+    run.details.apps.iter().map(paragraph).collect()
 }
 
 /// Returns the topics of a report with their answers.

@@ -1,20 +1,20 @@
 //! Describes in words what a drill has checked, and what it has not.
 
-use crate::checker::{Coverage, Details, RunRecord};
+use crate::checker::Run;
 use crate::model::TestResult;
 
 /// The most lines of each kind for a run. `result.json` and the HTML report have all.
 const MAX_LINES: usize = 12;
 
 /// Lists what was not checked, and `with_checked` also what was.
-pub(super) fn paragraph(run: &RunRecord, with_checked: bool) -> Option<String> {
-    let mut parts = Details::read(&run.artifacts).coverage;
+pub(super) fn paragraph(run: &Run, with_checked: bool) -> Option<String> {
+    let mut parts = run.details.coverage.clone();
     parts.sort_by_key(|part| worst_first(part.result));
     let checked = (parts.iter()).filter(|part| with_checked && !part.checked.is_empty());
     let checked = checked.map(|part| format!("{} ({}): {}", part.name, part.result, part.checked));
     let lists = [
         ("checked", checked.collect()),
-        ("not checked", unchecked(run, &parts)),
+        ("not checked", unchecked(run)),
     ];
     let lists = (lists.into_iter()).filter(|(_, lines): &(_, Vec<_>)| !lines.is_empty());
     let lists = lists.map(|(title, mut lines)| {
@@ -42,7 +42,9 @@ pub(super) fn worst_first(result: TestResult) -> u8 {
 }
 
 /// Returns what was not checked, unless a finding says so.
-pub fn unchecked(run: &RunRecord, parts: &[Coverage]) -> Vec<String> {
+pub fn unchecked(run: &Run) -> Vec<String> {
+    let mut parts = Vec::from_iter(&run.details.coverage);
+    parts.sort_by_key(|part| worst_first(part.result));
     let gaps =
         (parts.iter()).flat_map(|part| part.unchecked.iter().map(move |text| (&part.name, text)));
     let is_finding = |name: &str, text: &str| {

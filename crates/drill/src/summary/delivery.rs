@@ -1,14 +1,14 @@
 //! Describes in words what has become of the messages of all applications.
 
-use crate::checker::{DeliveryMetrics, Details, RunRecord};
+use crate::checker::{DeliveryMetrics, Run};
 use crate::model::TestResult;
 
 /// The findings that follow the story of a message.
 const MAX_FINDINGS: usize = 3;
 
-pub(super) fn paragraph(run: &RunRecord) -> Option<String> {
-    let delivery = Details::read(&run.artifacts).delivery?;
-    let answers = delivery_answers(&delivery).into_iter();
+pub(super) fn paragraph(run: &Run) -> Option<String> {
+    let delivery = run.details.delivery.as_ref()?;
+    let answers = delivery_answers(delivery).into_iter();
     let mut lines = Vec::from_iter(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
     if let Some(story) = delivery
         .story
@@ -27,8 +27,8 @@ pub(super) fn paragraph(run: &RunRecord) -> Option<String> {
 }
 
 /// Describes the failed test of a service. Its first line stands alone, because test runners repeat it in their summary.
-pub(crate) fn service_failure(run: &RunRecord, details: &Details) -> Option<String> {
-    let story = details.delivery.as_ref()?.story.as_ref()?;
+pub(crate) fn service_failure(run: &Run) -> Option<String> {
+    let story = run.details.delivery.as_ref()?.story.as_ref()?;
     let mut findings = Vec::from_iter(
         run.report
             .findings

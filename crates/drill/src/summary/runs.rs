@@ -4,7 +4,7 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::coverage::worst_first;
 use super::text_table;
-use crate::checker::{Details, RunRecord};
+use crate::checker::{Run, RunRecord};
 use crate::model::{FindingKind, TestResult, quote_path};
 use lifeboat_archive::model::count;
 
@@ -55,12 +55,12 @@ pub fn headline(run: &RunRecord) -> String {
 }
 
 /// Formats runs with their findings, some more lines, and the artifacts.
-pub fn runs_text(runs: &[RunRecord], remarks: &[String]) -> String {
+pub fn runs_text(runs: &[Run], remarks: &[String]) -> String {
     [results_text(runs, remarks), artifacts(runs)].join("\n\n")
 }
 
 /// Like [`runs_text`], without the paths of the artifacts.
-pub fn results_text(runs: &[RunRecord], remarks: &[String]) -> String {
+pub fn results_text(runs: &[Run], remarks: &[String]) -> String {
     let mut parts = vec![runs_table(runs).to_string()];
     parts.extend(runs.iter().filter_map(findings));
     let is_alone = runs.len() == 1;
@@ -80,18 +80,18 @@ pub fn results_text(runs: &[RunRecord], remarks: &[String]) -> String {
 }
 
 /// The name of a column, its values, and whether they are numbers.
-type Column<'a> = (&'static str, &'a dyn Fn(&RunRecord) -> String, bool);
+type Column<'a> = (&'static str, &'a dyn Fn(&Run) -> String, bool);
 
 /// Creates a table with a row for each run. It fits into 80 columns, so rarely used columns are hidden.
-pub fn runs_table(runs: &[RunRecord]) -> Table {
+pub fn runs_table(runs: &[Run]) -> Table {
     let time = |seconds: Option<f64>| seconds.map_or_else(|| String::from("-"), seconds_text);
-    let metrics = |run: &RunRecord| run.report.metrics.clone();
+    let metrics = |run: &Run| run.report.metrics.clone();
     let columns: [Column<'_>; 9] = [
         ("drill", &|run| run.scenario.clone(), false),
-        ("server", &RunRecord::versions, false),
-        ("result", &result, false),
+        ("server", &Run::versions, false),
+        ("result", &|run| result(run), false),
         ("acked", &|run| metrics(run).acknowledged.to_string(), true),
-        ("lost", &lost_cell, true),
+        ("lost", &|run| lost_cell(run), true),
         ("dup", &|run| metrics(run).duplicated.to_string(), true),
         ("altered", &|run| metrics(run).altered.to_string(), true),
         (
@@ -164,7 +164,7 @@ pub fn finding_label(result: TestResult) -> &'static str {
 }
 
 /// Returns the known failure and the findings of a run.
-fn findings(run: &RunRecord) -> Option<String> {
+fn findings(run: &Run) -> Option<String> {
     let mut findings = Vec::from_iter(&run.report.findings);
     findings.sort_by_key(|finding| (worst_first(finding.result), !CAUSES.contains(&finding.kind)));
     // A known failure that happens only in some runs does not matter for a run that passed.
@@ -176,7 +176,7 @@ fn findings(run: &RunRecord) -> Option<String> {
     let mut lines = vec![format!("{} on {}:", run.scenario, run.versions())];
     lines.extend(known.map(|because| format!("  known failure: {because}")));
     lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
-    if let Some(cause) = Details::read(&run.artifacts).cause {
+    if let Some(cause) = &run.details.cause {
         lines.push(format!("  cause: {}", cause.headline()));
         lines.extend(cause.evidence().iter().map(|line| format!("    {line}")));
         lines.push(format!(
@@ -203,7 +203,7 @@ fn findings(run: &RunRecord) -> Option<String> {
 }
 
 /// Returns the write outage for the clients of each region, if there are several.
-fn regional_outages(run: &RunRecord) -> Option<String> {
+fn regional_outages(run: &Run) -> Option<String> {
     let outages = &run.report.metrics.write_outage_by_region;
     let texts = outages.iter();
     let texts: Vec<_> = texts
@@ -219,8 +219,8 @@ fn regional_outages(run: &RunRecord) -> Option<String> {
 }
 
 /// Returns the recovery point if messages are lost, and the number of messages of other clients if there are some.
-fn recovery_point(run: &RunRecord) -> Option<String> {
-    let metrics = Details::read(&run.artifacts).recovery?;
+fn recovery_point(run: &Run) -> Option<String> {
+    let metrics = run.details.recovery.as_ref()?;
     let destroyed = metrics.destroyed_in_recovery;
     let before = run.report.metrics.lost.saturating_sub(destroyed);
     let messages = |number| count(number, "message");
@@ -256,7 +256,7 @@ fn recovery_point(run: &RunRecord) -> Option<String> {
 }
 
 /// Counts the expected results and each kind of result.
-pub fn counts(runs: &[RunRecord]) -> String {
+pub fn counts(runs: &[Run]) -> String {
     let count = |result: TestResult| runs.iter().filter(|run| run.result() == result).count();
     let expected = runs.iter().filter(|run| run.is_as_expected()).count();
     format!(
@@ -270,7 +270,7 @@ pub fn counts(runs: &[RunRecord]) -> String {
 
 /// Returns the directories of all runs with unexpected results. If there are none, returns the parent directory of
 /// all runs. The last line is the command that creates a report of the first unexpected run, or of the only one.
-fn artifacts(runs: &[RunRecord]) -> String {
+fn artifacts(runs: &[Run]) -> String {
     let unexpected = runs.iter().filter(|run| !run.is_as_expected());
     let mut lines: Vec<_> = unexpected
         .map(|run| format!("artifacts of {}: {}", run.scenario, run.artifacts.display()))

@@ -4,7 +4,7 @@ use crate::command::Failure;
 use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::html_report::{HtmlReport, service_html};
 use crate::matrix::{SkipCause, SkippedDrill};
-use crate::report::{junit_with_skipped, metrics_with_skipped, service as report};
+use crate::report::{RunsReport, service as report};
 use crate::service::{ServiceDrill, ServiceResults, Verdict};
 use crate::ui;
 
@@ -26,10 +26,14 @@ pub(super) fn write(
         .filter(|row| row.verdict() != Verdict::Missed);
     let runs = Vec::from_iter(complete.map(|row| row.run.clone()));
     let skipped = skipped_drills(results);
+    let all_runs = RunsReport {
+        runs: &runs,
+        skipped: &skipped,
+    };
     let files = [
         ("report.html", service_html(results)),
         ("report.md", report::markdown(results)),
-        ("junit.xml", junit_with_skipped(&runs, &skipped)?),
+        ("junit.xml", all_runs.junit()?),
         ("service.json", json + "\n"),
     ];
     for (name, text) in files {
@@ -44,9 +48,9 @@ pub(super) fn write(
         write_atomically(&page.default_path, &page.html)?;
     }
     requested.write(|| ReportTexts {
-        junit: junit_with_skipped(&runs, &skipped),
+        junit: all_runs.junit(),
         markdown: report::markdown(results),
-        metrics: Some(metrics_with_skipped(&runs, &skipped)),
+        metrics: Some(all_runs.metrics()),
     })
 }
 

@@ -11,7 +11,6 @@ use lifeboat_wait::pause_for;
 use tokio::sync::Mutex;
 
 use super::super::init::files::{cannot, create};
-use crate::checker::Details;
 use crate::command::Failure;
 use crate::drill::run_drill;
 use crate::environment::{DrillSettings, Silent};
@@ -116,7 +115,7 @@ impl ServiceRunner<'_> {
 
     async fn run(&self, drill: ServiceDrill, source: &Source) -> Result<DrillRow, Failure> {
         let run = run_drill(source, &self.settings, Arc::new(Silent)).await?;
-        let delivery = Details::read(&run.artifacts).delivery.unwrap_or_default();
+        let delivery = run.details.delivery.clone().unwrap_or_default();
         Ok(DrillRow {
             drill,
             run,

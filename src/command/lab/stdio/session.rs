@@ -178,7 +178,6 @@ impl Session {
         let result = finished.inspect_err(|_| self.exit = Some(Exit::Inconclusive))?;
         let runs = std::slice::from_ref(result.record());
         self.exit = Some(exit_of(runs));
-        // Both read the artifacts.
         let run = Box::new(RunOutput::new(result.record()));
         let (passed, text) = match result.ensure_passed() {
             Ok(()) => (true, results_text(runs, &[])),

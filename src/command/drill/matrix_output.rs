@@ -1,0 +1,115 @@
+//! Prints the table of a matrix, and writes its reports.
+
+use std::fs;
+use std::path::Path;
+
+use super::matrix_files::{TABLE, read_table};
+use super::scenarios::exit_of;
+use super::selection::exit_with_skipped;
+use crate::checker::{DamagedResult, Run};
+use crate::cli::TableArgs;
+use crate::command::output::print_result;
+use crate::command::report_files::MetricsFile;
+use crate::command::{Failure, Outcome};
+use crate::compat::drill_data::documents::MATRIX;
+use crate::exit::Exit;
+use crate::matrix::{Results, SkippedDrill, Table};
+use crate::model::quote_path;
+use crate::report::{MatrixOutput, MatrixReport, RunsReport};
+use crate::ui;
+
+pub(super) const MARKDOWN: &str = "matrix.md";
+pub(super) const JUNIT: &str = "junit.xml";
+
+/// Where the table of a matrix is written.
+pub(crate) struct Destination<'a> {
+    /// An earlier table, to mark changes.
+    earlier: Option<Table>,
+    out: Option<&'a Path>,
+    metrics: MetricsFile,
+    as_json: bool,
+    fail_on_known: bool,
+}
+
+impl<'a> Destination<'a> {
+    /// Reads the earlier table, and checks that the metrics can be written.
+    pub(crate) fn open(args: &TableArgs, out: Option<&'a Path>) -> Result<Self, Failure> {
+        Ok(Self {
+            earlier: args.against.as_deref().map(read_table).transpose()?,
+            out,
+            metrics: MetricsFile::create(args.metrics.as_deref())?,
+            as_json: args.json,
+            fail_on_known: args.fail_on_known,
+        })
+    }
+
+    pub(crate) fn write(self, results: &Results, skipped: &[SkippedDrill]) -> Outcome {
+        let runs = results.runs().map(|(_, record)| Run::load(record.clone()));
+        let mut runs = runs.collect::<Result<Vec<_>, _>>()?;
+        if self.fail_on_known {
+            runs.iter_mut().for_each(|run| run.reject_known_failure());
+        }
+        let table = Table::from_runs(
+            results
+                .runs()
+                .map(|(about, _)| about)
+                .zip(runs.iter().map(|run| &run.record)),
+        );
+        let report = RunsReport {
+            runs: &runs,
+            skipped,
+        };
+        self.write_files(&table, report)?;
+        let text = || self.report_of(&table, skipped).text();
+        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
+        print_result(self.as_json, || document, text)?;
+        self.metrics.write(|| report.metrics())?;
+        if let Some(out) = self.out {
+            ui::status(&format!("\nresults: {}", out.display()));
+            ui::status(&format!("HTML report: lifeboat report {}", quote_path(out)));
+        }
+        Ok(exit_with_skipped(exit_of(&runs), skipped))
+    }
+
+    /// Writes empty results, so that CI jobs always find the files.
+    pub(super) fn write_empty(self, skipped: &[SkippedDrill]) -> Outcome {
+        ui::status("nothing to run");
+        let table = Table::default();
+        let report = RunsReport { runs: &[], skipped };
+        self.write_files(&table, report)?;
+        if self.as_json {
+            let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
+            print_result(true, || document, String::new)?;
+        }
+        self.metrics.write(|| report.metrics())?;
+        Ok(exit_with_skipped(Exit::Done, skipped))
+    }
+
+    fn report_of<'r>(&'r self, table: &'r Table, skipped: &'r [SkippedDrill]) -> MatrixReport<'r> {
+        MatrixReport {
+            table,
+            earlier: self.earlier.as_ref(),
+            skipped,
+        }
+    }
+
+    fn write_files(&self, table: &Table, runs: RunsReport<'_>) -> Result<(), Failure> {
+        if let Some(out) = self.out {
+            fs::create_dir_all(out)?;
+            let json = MATRIX.with_old_keys(&MatrixOutput::new(table, runs.skipped))?;
+            let json = serde_json::to_string_pretty(&json)?;
+            let markdown = self.report_of(table, runs.skipped).markdown();
+            let junit = runs.junit()?;
+            for (name, text) in [(TABLE, json), (MARKDOWN, markdown), (JUNIT, junit)] {
+                fs::write(out.join(name), text)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl From<DamagedResult> for Failure {
+    fn from(error: DamagedResult) -> Self {
+        Self::new(Exit::Usage, error)
+    }
+}

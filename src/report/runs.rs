@@ -1,0 +1,25 @@
+//! What a command has run and skipped. Each format of its report is a method.
+
+use crate::checker::Run;
+use crate::matrix::{RetestedFailure, SkippedDrill};
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RunsReport<'a> {
+    pub(crate) runs: &'a [Run],
+    pub(crate) skipped: &'a [SkippedDrill],
+}
+
+impl<'a> RunsReport<'a> {
+    pub(crate) fn of(runs: &'a [Run]) -> Self {
+        Self { runs, skipped: &[] }
+    }
+
+    /// The known failures that have run on versions that are newer than the last measured one.
+    pub(super) fn retested(self) -> Vec<RetestedFailure> {
+        RetestedFailure::in_runs(self.runs.iter().map(|run| &run.record))
+    }
+
+    pub(super) fn retested_lines(self) -> Vec<String> {
+        self.retested().iter().map(ToString::to_string).collect()
+    }
+}
