@@ -37,7 +37,7 @@ struct RunInfo {
 pub(super) fn render(run: &RunArtifacts) -> Markup {
     let index = HistoryIndex::new(&run.events);
     let info = run_info(run, &index.server_versions);
-    let timeline = Timeline::new(&run.events, run.scenario.as_ref());
+    let mut timeline = Timeline::new(&run.events, run.scenario.as_ref());
     let cluster = ClusterTimeline::new(&run.events, timeline.end);
     let started_at = parse_time(&info.started_at);
     let record = run.record.as_ref();
@@ -58,6 +58,8 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
     let has_other_losses =
         |report: &&CheckReport| lost_by_apps == 0 || report.metrics.lost > lost_by_apps;
     let cause = record.and(details.cause.as_ref());
+    // Streams that return empty accept messages again, but have not recovered.
+    timeline.recovery = timeline.recovery.filter(|_| cause.is_none());
     let body = html! {
         (problems(run))
         @if let Some(cause) = cause { (findings::cause(cause)) }

@@ -4,7 +4,7 @@ use lifeboat_drill::summary::finding_label;
 use maud::{Markup, html};
 
 use super::format::{pluralize, result_class};
-use crate::checker::{Finding, RunbookFailure};
+use crate::checker::{Finding, FindingKind, RunbookFailure};
 
 /// The longest text of a finding, in characters. Some findings name every message.
 const MAX_FINDING: usize = 1200;
@@ -18,7 +18,11 @@ pub(super) fn section(findings: &[Finding]) -> Markup {
                 p { "None. Every expectation was met." }
             } @else {
                 ul .findings { @for finding in findings {
-                    li class=(result_class(finding.result)) { (card(finding)) p .muted { (with_code(finding.kind.meaning())) } }
+                    li class=(result_class(finding.result)) {
+                        (card(finding))
+                        // These notes have many reasons, and each says its own.
+                        @if finding.kind != FindingKind::OutOfScope { p .muted { (with_code(finding.kind.meaning())) } }
+                    }
                 } }
             }
         }

@@ -30,20 +30,22 @@ pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics, consumed:
     html! {
         section id="metrics" {
             h2 { "Metrics" }
+            dl .metrics .main {
+                (metric(if is_loss_expected { "Lost as expected" } else { "Lost messages" }, &lost, has_failed(&losses::LOST)))
+                (metric("Recovery time", &optional_seconds(metrics.recovery_seconds), is_slow))
+                (metric("Write outage", &optional_seconds(metrics.write_outage_seconds), is_slow))
+            }
             dl .metrics {
                 (metric("Acknowledged", &number(metrics.acknowledged), false))
                 (metric("Rejected", &number(metrics.rejected), false))
                 (metric("Unknown", &number(metrics.unknown), false))
-                (metric(if is_loss_expected { "Lost as expected" } else { "Lost (recovery point)" }, &lost, has_failed(&losses::LOST)))
                 @if metrics.lost > 0 {
-                    (metric("Recovery point in time", &optional_seconds(recovery.recovery_point_seconds), false))
+                    (metric("Recovery point", &optional_seconds(recovery.recovery_point_seconds), false))
                     (metric("Destroyed during the recovery", &number(recovery.destroyed_in_recovery), false))
                 }
                 @if recovery.foreign_messages > 0 {
                     (metric("From other clients", &number(recovery.foreign_messages), false))
                 }
-                (metric("Recovery time", &optional_seconds(metrics.recovery_seconds), is_slow))
-                (metric("Write outage", &optional_seconds(metrics.write_outage_seconds), is_slow))
                 @for (region, seconds) in &metrics.write_outage_by_region {
                     (metric(&format!("Write outage in {region}"), &optional_seconds(Some(*seconds)), false))
                 }

@@ -5,8 +5,8 @@ use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
 use lifeboat_drill::summary::{
-    counts, finding_label, port_forward_note, recovery_time, remarks, restore_test_table,
-    runs_table, unchecked,
+    counts, evidence_lines, finding_lines, port_forward_note, recovery_time, remarks,
+    restore_test_table, runs_table, unchecked,
 };
 
 use super::runs::RunsReport;
@@ -41,20 +41,12 @@ impl RunsReport<'_> {
             if let Some(cause) = &run.details.cause {
                 lines.push(format!("- **cause**: {}", escape(&cause.headline())));
                 lines.extend(
-                    cause
-                        .evidence()
+                    evidence_lines(run, cause)
                         .iter()
                         .map(|line| format!("  - {}", escape(line))),
                 );
             }
-            let findings = run.report.findings.iter();
-            lines.extend(findings.map(|finding| {
-                format!(
-                    "- {}: {}",
-                    finding_label(finding.result),
-                    escape(&finding.text)
-                )
-            }));
+            lines.extend(markdown_list(&finding_lines(run)));
             parts.push(format!(
                 "**{} on {}**: {}, {}:\n\n{}",
                 escape(&run.scenario),

@@ -24,7 +24,7 @@ pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;
 pub use transfer::{AccountBars, TransferProgress};
 pub(crate) use verbose::enable_verbose;
-pub(crate) use wrap::wrap_indented;
+pub(crate) use wrap::{wrap_indented, wrap_report};
 
 /// Prints data to standard output.
 ///

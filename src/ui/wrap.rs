@@ -12,13 +12,30 @@ pub(crate) fn wrap_indented(text: &str) -> String {
     }
 }
 
+/// Also breaks the first line, which is a sentence.
+pub(crate) fn wrap_report(text: &str) -> String {
+    match (text.split_once('\n'), Term::stdout().size_checked()) {
+        (Some((answer, rest)), Some((_, columns))) => {
+            format!(
+                "{}\n{}",
+                break_words(answer, "", columns.into()),
+                wrap_indented(rest)
+            )
+        }
+        _ => wrap_indented(text),
+    }
+}
+
 fn wrap(line: &str, columns: usize) -> String {
     let words = line.trim_start_matches(' ');
     let indentation = &line[..line.len() - words.len()];
     if indentation.is_empty() {
         return line.to_owned();
     }
+    break_words(words, indentation, columns)
+}
 
+fn break_words(words: &str, indentation: &str, columns: usize) -> String {
     let mut rows: Vec<String> = Vec::new();
     for word in words.split(' ') {
         match rows.last_mut() {

@@ -96,7 +96,10 @@ fn live_status_is_drawn_once_and_replaced_by_the_steps_and_the_result() {
     );
     let last = last.join("\n");
     assert!(last.contains("✓ r3-follower-replaced"), "{last}");
-    assert!(last.contains("1 of 1 as expected"), "{last}");
+    assert!(
+        last.contains("The drill r3-follower-replaced passed"),
+        "{last}"
+    );
     assert!(!LABELS.iter().any(|label| last.contains(label)), "{last}");
     assert!(
         last.lines().any(|line| line.ends_with("recovery")),

@@ -265,8 +265,10 @@ fn reports_are_written_in_all_formats() {
         .call(&[&run[..], &reports].concat())
         .expect_code(0)
         .stdout;
-    assert!(summary.contains("1 of 1 as expected"), "{summary}");
-    assert!(summary.contains("artifacts: "), "{summary}");
+    assert!(
+        summary.starts_with("The drill r1-without-backup "),
+        "{summary}"
+    );
     for (file, text) in [
         (
             "junit.xml",

@@ -13,6 +13,8 @@ use serde::de::DeserializeOwned;
 use crate::support::{Lifeboat, root};
 
 const RUNS: &str = "tests/fixtures/runs";
+/// A report about three streams fits on one screen.
+const MAX_LINES: usize = 25;
 const SAMPLES: &str = "tests/compat/samples";
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> T {
@@ -56,7 +58,9 @@ fn join(reports: &[(&str, String)]) -> String {
 #[case("no-backup")]
 #[case("too-short")]
 fn drill_of_a_runbook(#[case] name: &str) {
-    assert_snapshot!(name, reports_of(&[recorded(name)]));
+    let runs = [recorded(name)];
+    assert_snapshot!(name, reports_of(&runs));
+    assert!(report::summary(&runs).lines().count() <= MAX_LINES);
 }
 
 #[test]

@@ -163,7 +163,11 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
         runs: &runs,
         skipped: &skipped,
     };
-    print_runs(report, options.json)?;
+    if options.html && !options.json {
+        ui::print(&ui::wrap_report(&report.results_text()))?;
+    } else {
+        print_runs(report, options.json)?;
+    }
     reports.write(|| ReportTexts {
         junit: report.junit(),
         markdown: report.markdown(),

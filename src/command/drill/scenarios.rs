@@ -211,7 +211,7 @@ pub(crate) fn report_old_words(path: &Path, scenario: &Scenario) {
 /// Prints finished runs.
 pub(crate) fn print_runs(report: RunsReport<'_>, as_json: bool) -> Result<(), Failure> {
     if !as_json {
-        return Ok(ui::print(&ui::wrap_indented(&report.text()))?);
+        return Ok(ui::print(&ui::wrap_report(&report.text()))?);
     }
     let document = RUNS.with_old_keys(&RunsOutput::new(report))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)

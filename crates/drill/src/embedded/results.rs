@@ -8,7 +8,7 @@ use super::error::{ErrorKind, Result};
 use crate::checker::{AppMetrics, Coverage, DeliveryMetrics, Finding, Metrics, Run};
 use crate::model::{TestResult, quote_path};
 use crate::restore_test::RestoreTest as Record;
-use crate::summary::{restore_test_text, runs_text, service_failure};
+use crate::summary::{next_commands, restore_test_text, results_text, service_failure};
 
 /// The result of a drill. `Display` prints it as the command line does.
 #[derive(Debug, Clone)]
@@ -135,16 +135,18 @@ impl DrillResult {
             .delivery()
             .is_some_and(|delivery| delivery.expected.is_some());
         let worst = self.findings().first().filter(|_| tests_service);
-        let headline = worst.map_or("the drill did not pass", |finding| &finding.text);
+        let headline = worst.map_or_else(String::new, |finding| format!("{}\n", finding.text));
         Err(ErrorKind::of_unexpected(self.result()).error(format!(
-            "{headline}\n{self}\n{limit}replay: lifeboat drill run {file} --seed {seed} --server-version {version}"
+            "{headline}{self}\n{limit}replay: lifeboat drill run {file} --seed {seed} --server-version {version}"
         )))
     }
 }
 
 impl fmt::Display for DrillResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&runs_text(std::slice::from_ref(&self.run), &[]))
+        let runs = std::slice::from_ref(&self.run);
+        f.write_str(&results_text(runs, &[]))?;
+        next_commands(runs).map_or(Ok(()), |commands| write!(f, "\n\n{commands}"))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Describes in words what each application did in a drill.
 
 use crate::checker::{AppMetrics, Run};
+use crate::history::{DRIVER, SENDER};
 use crate::spec::AppSpec;
 use lifeboat_archive::model::count;
 
@@ -27,7 +28,13 @@ pub(super) fn paragraphs(run: &Run) -> Vec<String> {
         lines.extend(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
         lines.join("\n")
     };
-    run.details.apps.iter().map(paragraph).collect()
+    // `delivery` counts the orders that the drill itself places.
+    let apps = run
+        .details
+        .apps
+        .iter()
+        .filter(|app| ![SENDER, DRIVER].contains(&app.name.as_str()));
+    apps.map(paragraph).collect()
 }
 
 /// Returns the topics of a report with their answers.

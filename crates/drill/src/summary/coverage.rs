@@ -1,5 +1,6 @@
 //! Describes in words what a drill has checked, and what it has not.
 
+use super::folding::fold;
 use crate::checker::Run;
 use crate::model::TestResult;
 
@@ -52,5 +53,15 @@ pub fn unchecked(run: &Run) -> Vec<String> {
             .any(|one| one.text.starts_with(name) && one.text.ends_with(text))
     };
     let gaps = gaps.filter(|(name, text)| !is_finding(name, text));
-    gaps.map(|(name, text)| format!("{name}: {text}")).collect()
+    fold(
+        gaps.map(|(name, text)| format!("{name}: {text}")),
+        &stream_names(run),
+    )
+}
+
+pub(super) fn stream_names(run: &Run) -> Vec<&str> {
+    let parts = run.details.coverage.iter();
+    parts
+        .filter_map(|part| part.name.strip_prefix("stream "))
+        .collect()
 }

@@ -1,8 +1,11 @@
 //! The results of drills and restore tests as text, for tests and for the command line.
 
+mod answer;
 mod apps;
 mod coverage;
 mod delivery;
+mod findings;
+mod folding;
 mod restore_test;
 mod runs;
 
@@ -10,12 +13,12 @@ pub use apps::app_answers;
 pub use coverage::unchecked;
 pub use delivery::delivery_answers;
 pub(crate) use delivery::service_failure;
+pub use findings::{evidence_lines, finding_label, finding_lines};
 pub use restore_test::{
     recovery_time, remarks, restore_test_headline, restore_test_table, restore_test_text,
 };
 pub use runs::{
-    KUBERNETES, counts, finding_label, headline, port_forward_note, results_text, runs_table,
-    runs_text,
+    KUBERNETES, counts, headline, next_commands, port_forward_note, results_text, runs_table,
 };
 
 use comfy_table::presets::NOTHING;

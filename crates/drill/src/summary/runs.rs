@@ -2,22 +2,11 @@
 
 use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
-use super::coverage::worst_first;
+use super::answer::answer;
 use super::text_table;
 use crate::checker::{Run, RunRecord};
-use crate::model::{FindingKind, TestResult, quote_path};
+use crate::model::{TestResult, quote_path};
 use lifeboat_archive::model::count;
-
-/// The number of findings that are shown for each run. The artifacts contain all of them.
-const MAX_FINDINGS: usize = 8;
-
-/// Findings that explain others, and so come first: a failed restore script causes a loss in every stream.
-const CAUSES: [FindingKind; 4] = [
-    FindingKind::ServerPanicked,
-    FindingKind::ServerHung,
-    FindingKind::StepFailed,
-    FindingKind::NotRun,
-];
 
 /// Columns that are hidden if all their values are 0.
 const OPTIONAL_COLUMNS: [&str; 2] = ["dup", "altered"];
@@ -54,16 +43,14 @@ pub fn headline(run: &RunRecord) -> String {
     parts.join(", ")
 }
 
-/// Formats runs with their findings, some more lines, and the artifacts.
-pub fn runs_text(runs: &[Run], remarks: &[String]) -> String {
-    [results_text(runs, remarks), artifacts(runs)].join("\n\n")
-}
-
-/// Like [`runs_text`], without the paths of the artifacts.
+/// Formats runs: the answer, the table, the findings, and some more lines.
 pub fn results_text(runs: &[Run], remarks: &[String]) -> String {
-    let mut parts = vec![runs_table(runs).to_string()];
-    parts.extend(runs.iter().filter_map(findings));
     let is_alone = runs.len() == 1;
+    let mut parts = vec![answer(runs), runs_table(runs).to_string()];
+    parts.extend(
+        runs.iter()
+            .filter_map(|run| super::findings::paragraph(run, is_alone)),
+    );
     parts.extend((runs.iter()).filter_map(|run| super::coverage::paragraph(run, is_alone)));
     parts.extend(runs.iter().filter_map(regional_outages));
     parts.extend(runs.iter().filter_map(recovery_point));
@@ -75,7 +62,6 @@ pub fn results_text(runs: &[Run], remarks: &[String]) -> String {
             .map(str::to_owned),
     );
     parts.extend(Some(remarks.join("\n")).filter(|text| !text.is_empty()));
-    parts.push(counts(runs));
     parts.join("\n\n")
 }
 
@@ -155,53 +141,6 @@ fn result(run: &RunRecord) -> String {
     }
 }
 
-/// A finding that passes only mentions something.
-pub fn finding_label(result: TestResult) -> &'static str {
-    match result {
-        TestResult::Pass => "note",
-        TestResult::Fail | TestResult::Inconclusive => result.name(),
-    }
-}
-
-/// Returns the known failure and the findings of a run.
-fn findings(run: &Run) -> Option<String> {
-    let mut findings = Vec::from_iter(&run.report.findings);
-    findings.sort_by_key(|finding| (worst_first(finding.result), !CAUSES.contains(&finding.kind)));
-    // A known failure that happens only in some runs does not matter for a run that passed.
-    let has_passed = run.result() == TestResult::Pass && run.is_as_expected();
-    let known = run.expected.cause().filter(|_| !has_passed);
-    if findings.is_empty() && known.is_none() {
-        return None;
-    }
-    let mut lines = vec![format!("{} on {}:", run.scenario, run.versions())];
-    lines.extend(known.map(|because| format!("  known failure: {because}")));
-    lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
-    if let Some(cause) = &run.details.cause {
-        lines.push(format!("  cause: {}", cause.headline()));
-        lines.extend(cause.evidence().iter().map(|line| format!("    {line}")));
-        lines.push(format!(
-            "    output: {}",
-            run.artifacts.join(&cause.log).display()
-        ));
-        lines.push(format!(
-            "\n{} on {}: consequences",
-            run.scenario,
-            run.versions()
-        ));
-    }
-    let shown = findings.iter().take(MAX_FINDINGS);
-    lines.extend(
-        shown.map(|finding| format!("  {}: {}", finding_label(finding.result), finding.text)),
-    );
-    if findings.len() > MAX_FINDINGS {
-        lines.push(format!(
-            "  … and {} more, which the HTML report lists",
-            findings.len() - MAX_FINDINGS
-        ));
-    }
-    Some(lines.join("\n"))
-}
-
 /// Returns the write outage for the clients of each region, if there are several.
 fn regional_outages(run: &Run) -> Option<String> {
     let outages = &run.report.metrics.write_outage_by_region;
@@ -224,14 +163,16 @@ fn recovery_point(run: &Run) -> Option<String> {
     let destroyed = metrics.destroyed_in_recovery;
     let before = run.report.metrics.lost.saturating_sub(destroyed);
     let messages = |number| count(number, "message");
-    let point = (before > 0).then(|| {
-        let time = metrics.recovery_point_seconds.map(seconds_text);
-        let point = time.map_or_else(
-            || String::from("no recovery point"),
-            |time| format!("recovery point {time}"),
-        );
-        format!("{point} ({} from before the fault)", messages(before))
-    });
+    let point = metrics
+        .recovery_point_seconds
+        .filter(|_| before > 0)
+        .map(|seconds| {
+            format!(
+                "recovery point {} ({} from before the fault)",
+                seconds_text(seconds),
+                messages(before)
+            )
+        });
     let destroyed = (destroyed > 0).then(|| {
         format!(
             "{} acknowledged and then destroyed during the recovery",
@@ -268,26 +209,27 @@ pub fn counts(runs: &[Run]) -> String {
     )
 }
 
-/// Returns the directories of all runs with unexpected results. If there are none, returns the parent directory of
-/// all runs. The last line is the command that creates a report of the first unexpected run, or of the only one.
-fn artifacts(runs: &[Run]) -> String {
-    let unexpected = runs.iter().filter(|run| !run.is_as_expected());
-    let mut lines: Vec<_> = unexpected
-        .map(|run| format!("artifacts of {}: {}", run.scenario, run.artifacts.display()))
-        .collect();
-    let root = runs.first().and_then(|run| run.artifacts.parent());
-    if let Some(root) = root.filter(|_| lines.is_empty()) {
-        lines.push(format!("artifacts: {}", root.display()));
-    }
-    let only = (runs.len() == 1).then(|| &runs[0]);
-    let reported = runs.iter().find(|run| !run.is_as_expected()).or(only);
-    lines.extend(reported.map(|run| {
+/// Returns the command that creates the report of each run with an unexpected result, or of the only run. Without such a run, it
+/// returns the directory of all runs.
+pub fn next_commands(runs: &[Run]) -> Option<String> {
+    let reported = runs
+        .iter()
+        .filter(|run| runs.len() == 1 || !run.is_as_expected());
+    let commands = reported.map(|run| {
         format!(
             "HTML report: lifeboat report {}",
             quote_path(&run.artifacts)
         )
-    }));
-    lines.join("\n")
+    });
+    commands
+        .reduce(|text, command| {
+            text + "
+" + &command
+        })
+        .or_else(|| {
+            let root = runs.first()?.artifacts.parent()?;
+            Some(format!("artifacts: {}", root.display()))
+        })
 }
 
 fn seconds_text(seconds: f64) -> String {

@@ -127,3 +127,11 @@ async def test_client_may_have_its_own_login(login: str) -> None:
         async with await nats.connect(f"nats://{login}{address}") as client:
             await client.jetstream().publish("orders.new", b"a")
         await shop.expect("pass", sent=1)
+
+
+async def test_empty_report_of_an_unknown_consumer_is_noticed() -> None:
+    async with open_shop() as shop:
+        await shop.place("a")
+        await complete(await shop.subscribe(), 1)
+        await shop.drill.processed([], consumer="typo")
+        await shop.expect("inconclusive", "consumer typo")

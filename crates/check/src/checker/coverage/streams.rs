@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::part::{Coverage, UNKNOWN_CONFIGURATION};
 use crate::checker::state::{Reason, StreamCheck, stricter_setting};
-use crate::history::OBSERVED;
+use crate::history::{CommandRecord, OBSERVED};
 use crate::model::StreamSource;
 use lifeboat_archive::model::count;
 
@@ -84,7 +84,14 @@ fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
             "whether its messages survive, because it came back as a new stream when it had none to lose",
         ),
     ];
-    let idle = check.find_idle_restore().map(|restore| {
+    // A restore that has failed is a finding already.
+    let has_failed = |(_, command): &(_, &CommandRecord)| {
+        command.restores.is_some() && command.failure.is_some()
+    };
+    let idle = check
+        .find_idle_restore()
+        .filter(|_| !check.index.commands.iter().any(has_failed));
+    let idle = idle.map(|restore| {
         format!(
             "its restore, because {} with `restores` changed no stream, as far as their messages show; if it restores files, publish messages between the backup and the restore",
             check.command_of(restore)

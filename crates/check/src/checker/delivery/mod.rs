@@ -55,6 +55,12 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
         {
             report.drill().not_checked("`delivery` was not checked, because no recorded client used a stream other than a bucket");
         }
+        for name in index.service.processed.keys().flatten() {
+            let mut workers = service.streams.iter().flat_map(|stream| &stream.workers);
+            if !workers.any(|worker| worker.consumer().name == *name) {
+                report.drill().not_checked(&format!("the work of consumer {name} was reported, but no recorded client reads a consumer with that name"));
+            }
+        }
         if index.service.stall.is_some() && problems.count(Harm::Waiting) == 0 {
             report.drill().not_checked("`wait_consumed` gave up on the workers, although they have acknowledged each message once; check that they still run, and that their consumers exist");
         }

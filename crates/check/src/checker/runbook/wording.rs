@@ -80,11 +80,50 @@ pub(super) fn reasons(blame: &Blame<'_>) -> Vec<String> {
         denied_operation(clue)
             .is_some_and(|tokens| !tokens.contains(&"RESTORE") && !tokens.contains(&"SNAPSHOT"))
     });
-    refusals
-        .into_iter()
-        .take(MAX_REASONS)
-        .map(describe)
-        .collect()
+    let remedy = permissions_for(&refusals);
+    let reasons = refusals.into_iter().take(MAX_REASONS).map(describe);
+    reasons.chain(remedy).collect()
+}
+
+/// A tool can stop at its first denial, so it may need more.
+fn permissions_for(refusals: &[&Clue]) -> Option<String> {
+    let patterns: BTreeSet<_> = refusals
+        .iter()
+        .filter_map(|clue| denied_pattern(clue))
+        .collect();
+    let quoted: Vec<_> = patterns
+        .iter()
+        .map(|pattern| format!("{pattern:?}"))
+        .collect();
+    (!quoted.is_empty()).then(|| {
+        format!(
+            "use another user, or allow at least: publish: [{}]",
+            quoted.join(", ")
+        )
+    })
+}
+
+/// Returns the subject that allows a denied operation of JetStream on every stream.
+fn denied_pattern(clue: &Clue) -> Option<String> {
+    let Clue::Denied {
+        denial: Denial::Publish(subject),
+        ..
+    } = clue
+    else {
+        return None;
+    };
+    let tokens: Vec<_> = subject.split('.').collect();
+    let length = match tokens[..] {
+        ["$JS", "SNAPSHOT", ..] => 3,
+        ["$JS", "API", _, "MSG" | "LEADER" | "DURABLE" | "PEER", ..] => 5,
+        ["$JS", "API", ..] => 4,
+        _ => return None,
+    };
+    Some(if tokens.len() > length {
+        format!("{}.>", tokens[..length].join("."))
+    } else {
+        subject.clone()
+    })
 }
 
 /// Returns the tokens of a denied subject before the name of the stream, such as those of `$JS.API.STREAM.RESTORE`.

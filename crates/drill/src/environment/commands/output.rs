@@ -62,8 +62,10 @@ impl OutputLog {
             if self.last.len() == LAST_LINES {
                 self.last.pop_front();
             }
-            let shown = line.trim_end().chars().take(LAST_LINE_CHARS);
-            self.last.push_back(shown.collect());
+            let mut characters = line.trim_end().chars();
+            let mut shown: String = characters.by_ref().take(LAST_LINE_CHARS).collect();
+            shown.extend(characters.next().map(|_| '…'));
+            self.last.push_back(shown);
         }
     }
 
