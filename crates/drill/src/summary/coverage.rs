@@ -3,6 +3,7 @@
 use super::folding::fold;
 use crate::checker::Run;
 use crate::model::TestResult;
+use lifeboat_check::compat::remarks::stream_of_part;
 
 /// The most lines of each kind for a run. `result.json` and the HTML report have all.
 const MAX_LINES: usize = 12;
@@ -62,6 +63,6 @@ pub fn unchecked(run: &Run) -> Vec<String> {
 pub(super) fn stream_names(run: &Run) -> Vec<&str> {
     let parts = run.details.coverage.iter();
     parts
-        .filter_map(|part| part.name.strip_prefix("stream "))
+        .filter_map(|part| stream_of_part(&part.name))
         .collect()
 }
