@@ -12,6 +12,7 @@ from pathlib import Path
 from lifeboat_tests.server import reserve_port
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Result, Servers
+from nats.aio.msg import Msg
 
 SHOP = "--context shop"
 
@@ -35,11 +36,19 @@ async def consume(
 ) -> list[str]:
     """Acknowledges the next messages of a consumer, and returns their payloads."""
     inbox = await shop.client.subscribe(shop.client.new_inbox())
+
+    async def pull() -> Msg:
+        """A pull ends with the consumer's leader, so a client has to repeat it."""
+        subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}"
+        request = b'{"batch":1,"expires":4000000000}'
+        await shop.client.publish(subject, request, inbox.subject)
+        message = await inbox.next_msg(6)
+        assert message.reply, message.headers
+        return message
+
     payloads = []
     for _ in range(count):
-        subject = f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{name}"
-        await shop.client.publish(subject, b"1", inbox.subject)
-        message = await inbox.next_msg(30)
+        message = await until(pull, 30)
         await message.ack_sync(30)
         payloads.append(message.data.decode())
     return payloads
