@@ -98,13 +98,7 @@ impl RunArtifacts {
     fn read(directory: &Path) -> Result<Self, HtmlReportError> {
         let mut problems = Vec::new();
         let record = stored_name(directory, Run::FILE)
-            .map(|name| {
-                read_json(
-                    &resolve(directory, name)?,
-                    "run result",
-                    (&RUN_RECORD, NEWEST_RESULT),
-                )
-            })
+            .map(|name| read_run(&resolve(directory, name)?))
             .transpose()?;
         let history = stored_name(directory, HISTORY).unwrap_or(HISTORY);
         let (events, truncated) = read_partial_history(&resolve(directory, history)?)?;
@@ -141,6 +135,15 @@ impl RunArtifacts {
             problems,
         })
     }
+}
+
+/// Reads the two parts separately, so that an error has the position of the wrong value.
+fn read_run(file: &Path) -> Result<Run, HtmlReportError> {
+    let layout = (&RUN_RECORD, NEWEST_RESULT);
+    Ok(Run {
+        record: read_json(file, "run result", layout)?,
+        details: read_json(file, "run result", layout)?,
+    })
 }
 
 /// Resolves a file of a run. Rejects links out of its directory, which may come from another person.

@@ -25,7 +25,11 @@ fn messages_above_the_default_limit_of_servers_are_published() {
         &scenario(r#"size = "2MiB", rate = 0"#, publish),
     );
     let called = lifeboat.call(&["drill", "run", &path]).expect_code(0);
-    assert!(called.stdout.contains("1 passed"), "{}", called.stdout);
+    assert!(
+        called.stdout.starts_with("The drill limits passed"),
+        "{}",
+        called.stdout
+    );
 }
 
 #[test]

@@ -92,7 +92,6 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        // The message is that of the wrapped error, so a chain would print that twice.
-        self.source.as_deref()?.source()
+        Some(self.source.as_deref()?)
     }
 }

@@ -128,7 +128,7 @@ def sweep_removes_only_what_killed_drills_left(case: Case) -> None:
     case.output("kill -TERM $(cat running.pid)")
     until(lambda: not exists(running))
     text = (case.directory / "deleted.log").read_text()
-    assert "something else has deleted" in text and "1 inconclusive" in text, text
+    assert "something else has deleted" in text and "is inconclusive" in text, text
 
 
 CASES = [
