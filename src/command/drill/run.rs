@@ -163,11 +163,7 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
         runs: &runs,
         skipped: &skipped,
     };
-    if options.html && !options.json {
-        ui::print(&ui::wrap_report(&report.results_text()))?;
-    } else {
-        print_runs(report, options.json)?;
-    }
+    print_report(report, &options)?;
     reports.write(|| ReportTexts {
         junit: report.junit(),
         markdown: report.markdown(),
@@ -179,6 +175,15 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
         runs.iter().try_for_each(write_html)?;
     }
     failure.map_or_else(|| Ok(exit_with_skipped(exit_of(&runs), &skipped)), Err)
+}
+
+/// With `--html`, the paths of the pages replace the commands that would create them.
+fn print_report(report: RunsReport<'_>, options: &DrillRun) -> Result<(), Failure> {
+    if options.html && !options.json {
+        Ok(ui::print(&ui::wrap_report(&report.results_text()))?)
+    } else {
+        print_runs(report, options.json)
+    }
 }
 
 fn new_runner(options: &DrillRun, servers: &Servers) -> Runner {
