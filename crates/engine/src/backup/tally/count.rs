@@ -16,6 +16,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::{MAX_MARK_BYTES, MessageId, digest};
 use crate::copies::SourcePosition;
+use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_archive::model::effects::publisher_id_of;
 use lifeboat_archive::model::stream_differences;
@@ -26,6 +27,8 @@ const SNAPSHOT: usize = 0;
 
 pub(super) struct Census<'a> {
     pub(super) snapshot: &'a StreamBackup,
+    /// The consumers of a queue, as their leaders have reported them after the snapshot.
+    pub(super) later_consumers: &'a [ConsumerInfo],
     /// In the order of their kinds, and the first replaced stream first.
     pub(super) sources: &'a [Source],
     pub(super) beginning: Beginning,
@@ -67,6 +70,7 @@ impl Census<'_> {
             let inquest = Inquest {
                 source,
                 snapshot: self.snapshot,
+                later_consumers: self.later_consumers,
                 before: self.before(),
                 all_sources: self.sources,
                 republished_and_gone: self.published.saturating_sub(returned.len()),

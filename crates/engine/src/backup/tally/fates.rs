@@ -17,6 +17,7 @@ use crate::backup::undo::content::Content;
 use crate::backup::undo::survivors::{Arrivals, Group};
 use crate::backup::undo::values::find_fragments;
 use crate::backup::undo::{CounterLedger, CounterMessage, digest, is_new_stream, original_time_ns};
+use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::model::continuity::{EXPIRY_SKEW_NS, Rules};
 use lifeboat_archive::model::effects::{CounterLoss, Meaning, StreamModel};
 use lifeboat_archive::{Expiry, Sequences};
@@ -35,6 +36,7 @@ pub(super) struct Fates {
 pub(super) struct Inquest<'a> {
     pub(super) source: &'a Source,
     pub(super) snapshot: &'a StreamBackup,
+    pub(super) later_consumers: &'a [ConsumerInfo],
     /// The stream as the recovery has found it.
     pub(super) before: Option<&'a StreamBackup>,
     pub(super) all_sources: &'a [Source],
@@ -59,8 +61,13 @@ impl Inquest<'_> {
         };
 
         if model.meaning == Meaning::Jobs {
-            let work = Work::of(self.source, self.snapshot, self.before)?
-                .with_republished(self.republished_and_gone, &rest);
+            let work = Work::of(
+                self.source,
+                self.snapshot,
+                self.later_consumers,
+                self.before,
+            )?
+            .with_republished(self.republished_and_gone, &rest);
             let waiting = work.find_waiting_on_disks(&rest, self.all_sources);
             let unfinished = work.find_unfinished(&waiting)?;
             if self.source.kind != SourceKind::Replaced {

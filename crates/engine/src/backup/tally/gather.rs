@@ -17,7 +17,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_archive::Sequences;
 use lifeboat_archive::offline::Staging;
 
@@ -98,9 +98,19 @@ impl<'a> AccountTally<'a> {
         }
 
         let snapshot = sources.take_snapshot(stream).await?;
-        let mut tally = sources.compare_with(snapshot).await?;
+        let later_consumers = self.list_workers(&info).await;
+        let mut tally = sources.compare_with(snapshot, later_consumers).await?;
         keep_mirrors(&mut tally, staging.path(), request.work_directory)?;
         Ok(Count::Taken(Box::new(tally)))
+    }
+
+    /// Without an answer, the consumers in the snapshot of a queue decide alone.
+    async fn list_workers(&self, stream: &StreamInfo) -> Vec<ConsumerInfo> {
+        if !stream.settings().is_queue() {
+            return Vec::new();
+        }
+        let list = self.connection.list_consumers(stream.name()).await;
+        list.unwrap_or_default().infos
     }
 
     async fn streams(&self) -> Result<&[StreamInfo]> {
@@ -254,7 +264,11 @@ impl Sources<'_> {
         }
     }
 
-    async fn compare_with(self, snapshot: StreamBackup) -> Result<Tally> {
+    async fn compare_with(
+        self,
+        snapshot: StreamBackup,
+        later_consumers: Vec<ConsumerInfo>,
+    ) -> Result<Tally> {
         let TallyRequest {
             beginning,
             began_ns,
@@ -267,6 +281,7 @@ impl Sources<'_> {
         let tally = run_blocking(move || {
             let census = Census {
                 snapshot: &snapshot,
+                later_consumers: &later_consumers,
                 sources: &sources,
                 beginning,
                 began_ns,

@@ -6,12 +6,14 @@
 
 use std::ops::RangeInclusive;
 
+use super::late_jobs::read_consumers;
 use super::result::SourceKind;
 use super::source::Source;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::filters::Matches;
+use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::{Consumer, Sequences};
 
 pub(super) struct Work<'a> {
@@ -47,6 +49,7 @@ impl<'a> Work<'a> {
     pub(super) fn of(
         source: &'a Source,
         snapshot: &StreamBackup,
+        later_consumers: &[ConsumerInfo],
         before: Option<&StreamBackup>,
     ) -> Result<Self> {
         let end = source.backup.scan.last_sequence;
@@ -61,7 +64,7 @@ impl<'a> Work<'a> {
         Ok(Self {
             source,
             saved: source.backup.complete_consumers()?,
-            current: snapshot.complete_consumers()?,
+            current: read_consumers(snapshot, later_consumers)?,
             of_other_history: parted.map_or(Ok(Vec::new()), StreamBackup::complete_consumers)?,
             later_jobs: count_gone_after(snapshot, end),
             before: interim.transpose()?,

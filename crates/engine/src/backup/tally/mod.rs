@@ -14,6 +14,7 @@ mod fates;
 mod gather;
 mod jobs;
 mod join;
+mod late_jobs;
 mod relatives;
 mod repeats;
 mod request;
