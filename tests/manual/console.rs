@@ -64,7 +64,7 @@ fn words(line: &str) -> Vec<&str> {
 /// Counts, times, versions and names that end with a number, such as `n1` and `ORDERS-500`, but not `r3-no-spare`.
 fn is_figure(word: &str) -> bool {
     let is_digit = |character: char| character.is_ascii_digit();
-    word.starts_with(is_digit) || word.ends_with(is_digit)
+    word.trim_start_matches('<').starts_with(is_digit) || word.ends_with(is_digit)
 }
 
 #[test]
