@@ -16,6 +16,7 @@ mod interrupt;
 mod lab;
 mod offline;
 mod output;
+mod paths;
 mod repo;
 mod repo_place;
 mod repo_source;

@@ -5,12 +5,14 @@
 mod client;
 mod events;
 mod protocol;
+mod relocation;
 mod runtime_dir;
 mod server;
 mod status;
 
 pub(crate) use client::{Client, ClientError};
 pub(crate) use protocol::{Request, Response};
+pub(crate) use relocation::relocate;
 pub(crate) use runtime_dir::{RuntimeDir, RuntimeDirError, context_name};
 pub(crate) use server::{ServeError, serve};
 pub(crate) use status::{LabStatus, StreamStatus};

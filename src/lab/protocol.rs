@@ -42,6 +42,9 @@ pub(crate) enum Response {
         text: String,
         /// Why a drill can't run it, if it can't.
         reason: Option<String>,
+        /// The file with which the lab has started. The paths in the text are relative to it.
+        #[serde(default)]
+        scenario: Option<std::path::PathBuf>,
     },
     Finished {
         run: Box<Run>,

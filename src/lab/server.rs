@@ -271,6 +271,9 @@ impl Server {
         Response::History {
             reason: recorder.check().err().map(|error| error.message),
             text: recorder.text(),
+            scenario: std::path::absolute(recorder.path())
+                .ok()
+                .filter(|path| path.is_file()),
         }
     }
 

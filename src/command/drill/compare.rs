@@ -12,11 +12,12 @@ use lifeboat_compare::{Comparison, Difference, SavedDifference, Search, Side, re
 use lifeboat_engine::backup::BackupError;
 use lifeboat_harness::KNOWN_VERSIONS;
 
-use super::init::files::{NewDirectory, cannot};
+use super::init::files::NewDirectory;
 use super::scenarios::find_binary;
 use crate::cli::{Compare, ServerArgs};
 use crate::command::interrupt::{interruption, unless};
 use crate::command::output::print_result;
+use crate::command::paths::cannot;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;

@@ -2,17 +2,18 @@
 
 use std::fs::File;
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
 use crate::checker::Run;
 use crate::cli::{LabDown, LabName, LabStep, StepArgs};
 use crate::command::drill::scenarios::{exit_of, print_runs};
+use crate::command::paths::relative;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::history::StepResult;
-use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir};
+use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir, relocate};
 use crate::report::RunsReport;
 use crate::ui;
 
@@ -101,7 +102,12 @@ fn name_and_reason(result: &StepResult) -> (&'static str, Option<&str>) {
 pub(crate) async fn history(lab: &LabName, write: Option<PathBuf>) -> Outcome {
     let directory = RuntimeDir::of(&lab.name)?;
     let response = Client::request(&directory, &Request::History).await?;
-    let Response::History { text, reason } = response else {
+    let Response::History {
+        mut text,
+        reason,
+        scenario,
+    } = response
+    else {
         return Err(unexpected(response));
     };
     if let Some(reason) = reason {
@@ -111,6 +117,9 @@ pub(crate) async fn history(lab: &LabName, write: Option<PathBuf>) -> Outcome {
         ui::print(text.trim_end())?;
         return Ok(Exit::Done);
     };
+    if let Some(origin) = scenario.and_then(|scenario| find_origin(&scenario, &path)) {
+        text = relocate(&text, Path::new(&origin));
+    }
     let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| {
         let path = path.display();
@@ -122,6 +131,13 @@ pub(crate) async fn history(lab: &LabName, write: Option<PathBuf>) -> Outcome {
     })?;
     ui::status(&format!("written to {}", path.display()));
     Ok(Exit::Done)
+}
+
+/// Returns the way from the directory of a copy to that of its scenario, unless they are the same.
+fn find_origin(scenario: &Path, copy: &Path) -> Option<String> {
+    let copy = std::path::absolute(copy).ok()?;
+    let origin = relative(scenario.parent()?, copy.parent()?).ok();
+    origin.filter(|origin| !origin.is_empty())
 }
 
 /// Ends one lab or all. A lab that can't be ended does not keep the others running.

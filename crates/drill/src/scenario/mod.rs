@@ -7,6 +7,7 @@ mod file;
 mod load;
 mod mistakes;
 mod negative_control;
+mod parts;
 mod recorder;
 mod shape;
 mod short_form;

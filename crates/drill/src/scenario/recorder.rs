@@ -8,18 +8,16 @@ use toml::{Table, Value};
 use super::catalog::Source;
 use super::file::{LabKnowledge, Scenario};
 use super::load::{load, load_unfinished, reload_unfinished};
+use super::parts::{Parts, STEP};
 use super::short_form::main_field;
 use crate::spec::{Diagnostic, NodeSelector, StreamSpec};
 use crate::steps::Step;
 
 /// Shorter pauses between steps are not recorded.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
-const STEP: &str = "[[step]]";
 /// Begins the comment that stands for a step on a stream which a replay lacks.
 const ON_CLIENT_STREAM: &str = "# On a stream of a client: ";
 const STREAM: &str = "[[stream]]";
-const EXPECT: &str = "[expect]";
-const KNOWN: &str = "[[expect.";
 
 /// A scenario with the steps so far.
 #[derive(Debug, Clone, Default)]
@@ -201,6 +199,12 @@ impl ScenarioRecorder {
         Ok((recorder, parts.planned))
     }
 
+    /// The file that it has started with.
+    #[doc(hidden)]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// The scenario with the steps so far.
     ///
     /// # Errors
@@ -323,79 +327,6 @@ impl ScenarioRecorder {
     pub fn check(&self) -> Result<(), Diagnostic> {
         load(&self.path, &self.text()).map(drop)
     }
-}
-
-/// The text of a scenario, split.
-struct Parts {
-    head: Vec<String>,
-    expect: String,
-    planned: Vec<String>,
-}
-
-impl Parts {
-    /// Splits the text by its table headers, and keeps comments and layout.
-    fn of_text(text: &str) -> Self {
-        let (mut head, mut expect, mut planned) = (Vec::new(), String::new(), Vec::new());
-        for section in sections(text) {
-            if let Some(step) = section.strip_prefix(STEP) {
-                planned.push(step.trim().to_owned());
-            } else if section.starts_with(EXPECT) || section.starts_with(KNOWN) {
-                expect.push_str(&section);
-            } else {
-                head.push(section);
-            }
-        }
-        Self {
-            head,
-            expect,
-            planned,
-        }
-    }
-
-    /// Writes the parsed tables anew.
-    fn of_table(text: &str) -> Self {
-        let mut table: Table = text.parse().unwrap_or_default();
-        let steps = match table.remove("step") {
-            Some(Value::Array(steps)) => steps,
-            Some(_) | None => Vec::new(),
-        };
-        let planned = steps.iter().filter_map(|step| {
-            let (name, value) = step.as_table()?.iter().next()?;
-            Some(format!("{name} = {value}"))
-        });
-        let planned = planned.collect();
-        let expect = table.remove("expect").map(|expect| {
-            let expect = Table::from_iter([(String::from("expect"), expect)]);
-            expect.to_string()
-        });
-        Self {
-            head: sections(&table.to_string()),
-            expect: expect.unwrap_or_default(),
-            planned,
-        }
-    }
-}
-
-/// Splits the text before each table header.
-fn sections(text: &str) -> Vec<String> {
-    let mut sections = vec![String::new()];
-    for line in text.lines() {
-        if is_header(line) {
-            sections.push(String::new());
-        }
-        if let Some(last) = sections.last_mut() {
-            last.push_str(line);
-            last.push('\n');
-        }
-    }
-    sections
-}
-
-/// Whether a line is a table header. Lines of arrays have quotes or commas.
-fn is_header(line: &str) -> bool {
-    let line = line.split('#').next().unwrap_or(line).trim_end();
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-' | '[' | ']');
-    line.starts_with('[') && line.ends_with(']') && line.chars().all(is_plain)
 }
 
 #[cfg(test)]

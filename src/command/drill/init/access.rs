@@ -8,9 +8,9 @@ use lifeboat_engine::jetstream::{
 };
 use toml::{Table, Value};
 
-use super::files::relative;
 use crate::cli::DrillInit;
 use crate::command::output::report_notes;
+use crate::command::paths::relative;
 use crate::command::{Failure, connect};
 use crate::exit::Exit;
 use crate::scenario::{ScriptLogin, StarterAccess};

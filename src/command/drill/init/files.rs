@@ -3,9 +3,10 @@
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::command::Failure;
+use crate::command::paths::cannot;
 use crate::exit::Exit;
 use crate::scenario::StarterFile;
 
@@ -25,28 +26,6 @@ pub(crate) fn create(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let mut options = OpenOptions::new();
     let mut opened = options.write(true).create_new(true).mode(mode).open(path)?;
     opened.write_all(text.as_bytes())
-}
-
-pub(crate) fn cannot(verb: &str, path: &Path, error: &io::Error) -> Failure {
-    let text = format!("cannot {verb} {}: {error}", path.display());
-    Failure::new(Exit::Usage, text)
-}
-
-/// Returns the path of a file as seen from a directory, so that both can move to another machine together.
-pub(crate) fn relative(file: &Path, directory: &Path) -> Result<String, Failure> {
-    let resolve = |path: &Path| {
-        path.canonicalize()
-            .map_err(|error| cannot("read", path, &error))
-    };
-    let (file, directory) = (resolve(file)?, resolve(directory)?);
-    let common = file
-        .iter()
-        .zip(&directory)
-        .take_while(|(one, other)| one == other)
-        .count();
-    let up = directory.iter().skip(common).map(|_| "..".as_ref());
-    let path: PathBuf = up.chain(file.iter().skip(common)).collect();
-    Ok(path.display().to_string())
 }
 
 /// A directory that this command created. It is removed unless the command succeeds.

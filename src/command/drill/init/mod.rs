@@ -16,6 +16,7 @@ use semver::Version;
 use super::scenarios::find_binary;
 use crate::cli::{DrillInit, ServerArgs};
 use crate::command::output::{report_missing, report_notes};
+use crate::command::paths::{cannot, relative, save_pipes};
 use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
 use crate::model::quote_path;
@@ -25,15 +26,16 @@ use crate::scenario::{
 };
 use crate::ui;
 use access::{LiveAccount, discover_access};
-use files::{NewDirectory, STREAMS, cannot, create, relative, write};
+use files::{NewDirectory, STREAMS, create, write};
 
-pub(crate) async fn run(options: DrillInit) -> Outcome {
+pub(crate) async fn run(mut options: DrillInit) -> Outcome {
     let streams = quote_path(&options.directory.join(STREAMS));
     let advice = format!(
         "name a new directory, or refresh the definitions: remove {streams}, and run `lifeboat config save {streams}`"
     );
     let directory = NewDirectory::create(&options.directory, &advice)?;
     let path = &options.directory;
+    save_pipes(&mut options.definitions, path)?;
     let requested = options.server_version.as_deref().map(choose_version);
     let mut version = requested.transpose()?;
     let definitions = options.definitions.iter().map(|file| relative(file, path));

@@ -13,6 +13,7 @@ use lifeboat_harness::Runtime;
 use super::init::files::NewDirectory;
 use super::scenarios::Runner;
 use crate::cli::Qualify;
+use crate::command::paths::save_pipes;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
@@ -28,8 +29,9 @@ use plan::{Plan, PlannedDrill, PlannedStage};
 /// How often a drill that does not pass runs on each side.
 const ROUNDS: usize = 3;
 
-pub(crate) async fn run(options: Qualify) -> Outcome {
+pub(crate) async fn run(mut options: Qualify) -> Outcome {
     let directory = NewDirectory::create(&options.out, "name a new directory with --out")?;
+    save_pipes(&mut options.definitions, &options.out)?;
     let mut plan = Plan::write(&options).await?;
     directory.keep();
     announce(&plan);

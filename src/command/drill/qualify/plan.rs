@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use lifeboat_archive::model::{NameFilter, count};
 use lifeboat_harness::ServerBinary;
 
-use super::super::init::files::{STREAMS, relative};
+use super::super::init::files::STREAMS;
 use super::super::init::{check_server_config, save_definitions};
 use super::sides::{Side, Sides};
 use crate::cli::Qualify;
+use crate::command::paths::relative;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, connect};
 use crate::environment::check_configs;

@@ -6,10 +6,10 @@ use std::path::Path;
 use lifeboat_harness::{ServerBinary, copy_server_of_image};
 use semver::{BuildMetadata, Version};
 
-use super::super::init::files::relative;
 use super::super::scenarios::find_binary;
 use crate::cli::{Qualify, ServerArgs};
 use crate::command::Failure;
+use crate::command::paths::relative;
 use crate::exit::Exit;
 
 pub(super) struct Sides {

@@ -8,9 +8,9 @@ use lifeboat_archive::model::config::StreamConfig;
 use lifeboat_drill::artifacts::create_run_directory;
 use lifeboat_engine::config_files::read_all;
 
-use super::super::init::files::{cannot, relative};
 use crate::cli::{Delivery, DrillService};
 use crate::command::Failure;
+use crate::command::paths::{cannot, relative};
 use crate::exit::Exit;
 use crate::service::{DefinedStream, Orders, Service};
 

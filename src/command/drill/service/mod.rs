@@ -10,6 +10,7 @@ use lifeboat_harness::Runtime;
 
 use super::scenarios::find_binary;
 use crate::cli::DrillService;
+use crate::command::paths::save_pipes;
 use crate::command::report_files::ReportFiles;
 use crate::command::{Failure, Outcome};
 use crate::environment::DrillSettings;
@@ -19,11 +20,14 @@ use crate::model::TestResult;
 use crate::service::{Obstacle, Profile, ServiceDrill, ServiceResults, Verdict};
 use runs::ServiceRunner;
 
-pub(crate) async fn run(options: DrillService) -> Outcome {
+pub(crate) async fn run(mut options: DrillService) -> Outcome {
     let server = find_binary(&options.server).await?;
-    let streams = input::read_streams(&options.definitions)?;
     let reports = ReportFiles::create(&options.reports)?;
     let directory = input::create_directory(options.out.as_deref())?;
+    save_pipes(&mut options.definitions, &directory)?;
+    let streams = input::read_streams(&options.definitions).inspect_err(|_| {
+        let _removed_if_empty = std::fs::remove_dir(&directory);
+    })?;
     let service = input::describe_service(&options, streams, &directory)?;
     let runner = ServiceRunner {
         service: &service,

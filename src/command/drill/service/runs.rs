@@ -10,8 +10,9 @@ use futures_util::stream::FuturesUnordered;
 use lifeboat_wait::pause_for;
 use tokio::sync::Mutex;
 
-use super::super::init::files::{cannot, create};
+use super::super::init::files::create;
 use crate::command::Failure;
+use crate::command::paths::cannot;
 use crate::drill::run_drill;
 use crate::environment::{DrillSettings, Silent};
 use crate::report::service::explain;
