@@ -34,7 +34,8 @@ pub struct ConfigError {
 }
 
 impl ConfigError {
-    pub(crate) fn new(message: String) -> Self {
+    #[doc(hidden)]
+    pub fn new(message: String) -> Self {
         Self {
             message,
             outline: None,

@@ -56,6 +56,7 @@ impl ConfiguredAccess {
         let config = read_config(path, &|name| std::env::var(name).ok())?;
         let authorization = field(&config, "authorization");
         let system_account = text(&config, "system_account system");
+        check_system_account(&config, system_account.as_deref(), path)?;
         let streams_account = find_account(&config, account);
 
         let mut entries = Vec::new();
@@ -110,6 +111,24 @@ pub fn account_of_login(path: &Path, reported: Option<&str>, user: Option<&str>)
     name.chars()
         .all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter))
         .then(|| name.to_owned())
+}
+
+/// A server does not start with a system account that its file lacks. In a drill, its users would silently be missing.
+fn check_system_account(
+    config: &Value,
+    name: Option<&str>,
+    path: &Path,
+) -> Result<(), ConfigError> {
+    let names: Vec<_> = accounts(config).map(|(name, _)| name).collect();
+    let has_resolver = entry(config, "operator operators").is_some();
+    match name.filter(|name| *name != DEFAULT_SYSTEM && !names.contains(name)) {
+        Some(name) if !names.is_empty() && !has_resolver => Err(ConfigError::new(format!(
+            "{}: `system_account` is `{name}`, but no account has that name; use one of {}",
+            path.display(),
+            names.join(", ")
+        ))),
+        Some(_) | None => Ok(()),
+    }
 }
 
 fn accounts(config: &Value) -> impl Iterator<Item = (&str, &Value)> {
@@ -251,6 +270,15 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
         ConfiguredAccess::read(file.path(), "APP").unwrap()
+    }
+
+    #[test]
+    fn a_misspelled_system_account_is_an_error() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "system_account: sys\naccounts { SYS { users: [{ user: sys }] } }";
+        std::fs::write(file.path(), text).unwrap();
+        let error = ConfiguredAccess::read(file.path(), "APP").err().unwrap();
+        assert!(error.to_string().ends_with("use one of SYS"), "{error}");
     }
 
     #[test]

@@ -92,15 +92,30 @@ pub(super) fn read_text(path: &Path) -> Result<String> {
     decode_text(&content).map_err(|reason| invalid(path, "content", reason))
 }
 
-/// Whether a file begins like a text, and not like an archive.
-pub(super) fn is_text(path: &Path) -> bool {
-    const HEAD_BYTES: u64 = 4096;
-    const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
-    let mut head = Vec::new();
-    let read = files::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
-    let is_utf_16 = UTF_16_MARKS.iter().any(|mark| head.starts_with(mark));
-    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
-    read.is_ok() && (is_utf_16 || !head.iter().any(is_binary))
+/// What the beginning of a file looks like.
+pub(super) enum Content {
+    Text,
+    /// A file that was allocated and never written. A reader of tar files would skip gigabytes of them.
+    Zeros,
+    Archive,
+}
+
+impl Content {
+    pub(super) fn of(path: &Path) -> Self {
+        const HEAD_BYTES: u64 = 4096;
+        const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
+        let mut head = Vec::new();
+        let read = files::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+        let is_utf_16 = UTF_16_MARKS.iter().any(|mark| head.starts_with(mark));
+        let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
+        if read.is_ok() && (is_utf_16 || !head.iter().any(is_binary)) {
+            Self::Text
+        } else if read.is_ok() && head.iter().all(|byte| *byte == 0) {
+            Self::Zeros
+        } else {
+            Self::Archive
+        }
+    }
 }
 
 pub(super) fn invalid(path: &Path, field: &str, reason: &str) -> ConfigFilesError {

@@ -11,7 +11,7 @@ use super::error::{ConfigFilesError, Result};
 use super::feeders::Feeders;
 use super::fields::convert_fields;
 use super::file::{
-    self, ConfigFile, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
+    self, ConfigFile, Content, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
 };
 use super::json::{self, Item};
 use super::witnesses::{Evidence, Witnesses, read_witnesses};
@@ -116,9 +116,14 @@ impl Reader {
     fn read_path(&mut self, path: &Path) -> Result<()> {
         let failed = || BackupError::io("reading", path);
         if !fs::metadata(path).map_err(failed())?.is_dir() {
-            return match is_config_file(path) || file::is_text(path) {
-                true => self.read_file(path),
-                false => self.read_backup(path),
+            return match Content::of(path) {
+                Content::Zeros => Err(invalid(
+                    path,
+                    "content",
+                    &format!("it begins with zeros; {UNKNOWN_FORM}"),
+                )),
+                Content::Archive if !is_config_file(path) => self.read_backup(path),
+                Content::Text | Content::Archive => self.read_file(path),
             };
         }
         let mut paths = BTreeSet::new();
