@@ -4,6 +4,7 @@ mod go;
 mod method;
 mod python;
 mod rust;
+mod topics;
 
 /// Returns the generated files, each with its path in the repository.
 pub(crate) fn step_bindings() -> [(&'static str, String); 3] {

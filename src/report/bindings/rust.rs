@@ -1,8 +1,10 @@
 //! The methods of `RunningDrill`: `kill(node)`, and `kill_with(node, options)` if the step has optional fields.
 
+use std::collections::BTreeMap;
 use std::slice;
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
+use super::topics::TOPICS;
 
 /// `embedded/steps.rs` has methods with these names, which take or return more than the step does.
 const SHORTCUTS: [&str; 8] = [
@@ -16,8 +18,7 @@ const SHORTCUTS: [&str; 8] = [
     "wait_leader_change",
 ];
 
-const ABOUT: &str =
-    "The optional fields of steps, for methods such as [`RunningDrill::kill_with`].";
+const ABOUT: &str = "The optional fields of steps, for methods such as [`RunningDrill::kill_with`], and the choices of their texts.";
 const HEAD: &str = r#"
 use std::time::Duration;
 
@@ -26,29 +27,84 @@ use super::node::Node;
 use super::running::RunningDrill;
 use super::step_fields::Fields;
 use super::stream::Setting;
-
-/// The steps of scenario files. Each fails like [`Self::step`].
-impl RunningDrill {
 "#;
 
 pub(super) fn file(methods: &[Method]) -> String {
-    let (mut functions, mut types) = (Vec::new(), Vec::new());
+    let starts_topic = |method: &Method| TOPICS.iter().any(|topic| topic.first_step == method.step);
+    let groups = methods.chunk_by(|_, next| !starts_topic(next));
+    let mut items: Vec<_> = groups
+        .zip(TOPICS)
+        .map(|(group, topic)| {
+            let functions: Vec<_> = group.iter().flat_map(functions_of).collect();
+            format!(
+                "{}impl RunningDrill {{\n{}}}\n",
+                topic.comment(),
+                functions.join("\n")
+            )
+        })
+        .collect();
+
+    let mut choices = BTreeMap::new();
     for method in methods {
         let options = method.options_with_more_nodes();
-        if !SHORTCUTS.contains(&method.name) {
-            functions.push(function(method, None));
-        }
         if !options.is_empty() {
-            let name = format!("{}Options", pascal_case(method.name));
-            functions.push(function(method, Some(&name)));
-            types.push(options_type(method, &name, &options));
+            items.push(options_type(method, &options_name(method), &options));
+        }
+        for parameter in method.required.iter().chain(&options) {
+            if let Kind::Choice(words) = &parameter.kind {
+                choices.insert(choice_name(parameter), words.clone());
+            }
         }
     }
+    items.extend(choices.iter().map(|(name, words)| choice_type(name, words)));
+    format!("//! {ABOUT}\n\n// {NOTICE}\n{HEAD}\n{}", items.join("\n"))
+}
+
+fn functions_of(method: &Method) -> impl Iterator<Item = String> {
+    let plain = (!SHORTCUTS.contains(&method.name)).then(|| function(method, None));
+    let has_options = !method.options_with_more_nodes().is_empty();
+    let with_options = has_options.then(|| function(method, Some(&options_name(method))));
+    plain.into_iter().chain(with_options)
+}
+
+fn options_name(method: &Method) -> String {
+    format!("{}Options", pascal_case(method.name))
+}
+
+fn choice_name(parameter: &Parameter) -> String {
+    let name = match parameter.key.as_str() {
+        "kind" => "message_kind",
+        "fault" => "fault_name",
+        "what" => "store_part",
+        "how" => "corruption",
+        "only" => "workload_part",
+        key => key,
+    };
+    pascal_case(name)
+}
+
+/// Released methods take a `&str`, so a reference to the enum has to coerce to one.
+fn choice_type(name: &str, words: &[String]) -> String {
+    let (mut variants, mut arms) = (String::new(), String::new());
+    for word in words {
+        let variant = pascal_case(&word.replace([' ', '-', '.'], "_"));
+        variants.extend(["    /// `", word, "`\n    ", &variant, ",\n"]);
+        arms.extend(["            Self::", &variant, " => \"", word, "\",\n"]);
+    }
     format!(
-        "//! {ABOUT}\n\n// {NOTICE}\n{HEAD}{}}}\n\n{}",
-        functions.join("\n"),
-        types.join("\n")
+        "/// A choice that the compiler checks. Pass a reference to it in place of the text.\n\
+         #[derive(Debug, Clone, Copy, PartialEq, Eq)]\n#[non_exhaustive]\npub enum {name} {{\n{variants}}}\n\n\
+         impl std::ops::Deref for {name} {{\n    type Target = str;\n\n    fn deref(&self) -> &str {{\n        match self {{\n{arms}        }}\n    }}\n}}\n"
     )
+}
+
+fn describe(parameter: &Parameter) -> String {
+    if let Kind::Choice(_) = parameter.kind {
+        let (about, name) = (parameter.about_with_choices(), choice_name(parameter));
+        format!("{about} See [`{name}`].")
+    } else {
+        parameter.about.clone()
+    }
 }
 
 fn function(method: &Method, options_type: Option<&str>) -> String {
@@ -71,9 +127,9 @@ fn function(method: &Method, options_type: Option<&str>) -> String {
         Returns::NewNode => ("Result<Node>", "run_for_new_node", ""),
     };
     let mut paragraphs = method.paragraphs.clone();
-    let describe =
-        |parameter: &Parameter| format!("`{}`: {}", parameter.name, parameter.about_with_choices());
-    paragraphs.extend(method.required.iter().map(describe));
+    let required = method.required.iter();
+    paragraphs
+        .extend(required.map(|parameter| format!("`{}`: {}", parameter.name, describe(parameter))));
     format!(
         "{}    pub async fn {}{suffix}({}) -> {result} {{\n        self.{helper}({:?}, {node}{fields}).await\n    }}\n",
         comment("    /// ", &paragraphs),
@@ -87,7 +143,7 @@ fn options_type(method: &Method, name: &str, options: &[Parameter]) -> String {
     let setter = |option: &Parameter| {
         format!(
             "\n{}    pub fn {}(self, {}) -> Self {{\n        Self(self.0{})\n    }}\n",
-            comment("    /// ", slice::from_ref(&option.about_with_choices())),
+            comment("    /// ", slice::from_ref(&describe(option))),
             option.name,
             declaration(option),
             setter_call(option),
