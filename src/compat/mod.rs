@@ -7,3 +7,4 @@ mod aliases;
 pub(crate) mod backup_output;
 pub(crate) mod command_line;
 pub(crate) mod drill_data;
+pub(crate) mod track_record;

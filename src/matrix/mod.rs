@@ -12,7 +12,6 @@ mod evidence;
 mod known_status;
 mod plan;
 mod results;
-mod run_details;
 #[cfg(test)]
 mod sample;
 mod skipped;
@@ -29,6 +28,5 @@ pub(crate) use plan::repetitions;
 pub use plan::{Partition, PlannedRun, plan};
 pub(crate) use results::RUNS;
 pub use results::{Results, ResultsError, RunKey};
-pub(crate) use run_details::RunDetails;
 pub(crate) use skipped::{PARTITION, SkipCause, SkipList, SkippedDrill, UNFINISHED, read_skipped};
 pub use table::{Row, Server, Table};

@@ -10,7 +10,6 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::digests::CurrentDigests;
-use super::run_details::Details;
 use super::skipped::SkippedDrill;
 use crate::checker::RunRecord;
 use crate::compat::drill_data::documents::RUN_RECORD;
@@ -201,15 +200,10 @@ impl Results {
         drills
     }
 
-    /// Returns the start time of each run with its details for a track record.
-    pub(crate) fn details(&self) -> impl Iterator<Item = (&str, Details)> {
-        self.lines.iter().map(|line| {
-            let details = Details {
-                lifeboat: line.lifeboat.clone(),
-                acknowledged: Some(line.run.report.metrics.acknowledged),
-            };
-            (line.run.began_at.as_str(), details)
-        })
+    /// Returns each run with the release that has judged it.
+    pub(crate) fn runs_with_releases(&self) -> impl Iterator<Item = (&RunRecord, Option<&str>)> {
+        let lines = self.lines.iter();
+        lines.map(|line| (&line.run, line.lifeboat.as_deref()))
     }
 
     /// Keeps only the runs that match. The file is not changed.

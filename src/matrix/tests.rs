@@ -126,7 +126,7 @@ fn track_record() -> Table {
 #[test]
 fn every_recorded_run_is_as_expected() {
     let (catalog, record) = (Catalog::built_in().unwrap(), track_record());
-    let details = RunDetails::parse(&track_record_file()).unwrap();
+    let details = crate::compat::track_record::RunDetails::parse(&track_record_file()).unwrap();
     let (mut unexpected, mut losses) = (Vec::new(), 0);
     for (row, version, cell) in record.cells() {
         let source = catalog.find(&row.scenario).unwrap();

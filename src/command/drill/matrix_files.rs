@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use crate::command::Failure;
 use crate::command::report_files::{temp_file_next_to, write_atomically};
 use crate::compat::drill_data::documents::MATRIX;
+use crate::compat::track_record::RunDetails;
 use crate::exit::Exit;
-use crate::matrix::{CurrentDigests, Results, RunDetails, RunKey, Table};
+use crate::matrix::{CurrentDigests, Results, RunKey, Table};
 use crate::scenario::Source;
 use lifeboat_check::format::{NEWEST, check_format};
 
@@ -80,9 +81,7 @@ impl TrackRecord {
             None => (new, RunDetails::default()),
         };
         let kept = kept.without_artifacts();
-        for (began_at, of_run) in results.details() {
-            details.add(began_at, of_run);
-        }
+        details.add_results(results);
         let rows = kept.rows.iter().map(|row| details.row_json(row));
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;

@@ -1,9 +1,11 @@
-//! The keys that format 3 adds to each run of a track record. The public [`super::RunSummary`] can get no new fields.
+//! The keys that format 3 adds to each run of a track record. The public [`crate::matrix::RunSummary`] can get no new fields.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+use crate::matrix::Results;
 
 /// Runs from before format 3 have none of these keys.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -34,7 +36,17 @@ impl RunDetails {
         Ok(details)
     }
 
-    pub(crate) fn add(&mut self, began_at: &str, details: Details) {
+    pub(crate) fn add_results(&mut self, results: &Results) {
+        for (run, release) in results.runs_with_releases() {
+            let details = Details {
+                lifeboat: release.map(str::to_owned),
+                acknowledged: Some(run.report.metrics.acknowledged),
+            };
+            self.add(&run.began_at, details);
+        }
+    }
+
+    fn add(&mut self, began_at: &str, details: Details) {
         self.0.insert(began_at.to_owned(), details);
     }
 
