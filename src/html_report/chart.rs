@@ -192,16 +192,21 @@ impl Panel<'_, '_, '_> {
     /// Writes a text at a position on the canvas, which may be outside of the axis.
     pub(super) fn write(&mut self, text: &str, position: (i32, i32), style: TextStyle<'static>) {
         self.texts.push(TextLabel {
-            text: text.to_owned(),
+            text: text.replace('`', ""),
             position,
             style,
             has_background: false,
         });
     }
 
-    /// Like [`Self::write`], with a background that keeps the text readable on patterns and colours.
-    pub(super) fn write_on_background(&mut self, text: &str, position: (i32, i32)) {
-        self.write(text, position, PlotStyle::Text.text(HPos::Left));
+    /// Like [`Self::write`], with a background that keeps the text readable on patterns, colours and the lines of faults.
+    pub(super) fn write_on_background(
+        &mut self,
+        text: &str,
+        position: (i32, i32),
+        style: TextStyle<'static>,
+    ) {
+        self.write(text, position, style);
         if let Some(label) = self.texts.last_mut() {
             label.has_background = true;
         }
@@ -221,7 +226,15 @@ impl TextLabel {
         }
         if self.has_background {
             let half = TEXT_HEIGHT / 2;
-            let corners = [to_area(x - 4, y - half), to_area(x + 6 + width, y + half)];
+            let left = match self.style.pos.h_pos {
+                HPos::Left => x,
+                HPos::Center => x - width / 2,
+                HPos::Right => x - width,
+            };
+            let corners = [
+                to_area(left - 4, y - half),
+                to_area(left + 4 + width, y + half),
+            ];
             area.draw(&Rectangle::new(corners, PlotStyle::Surface.fill()))?;
         }
         let text = Text::new(self.text.clone(), to_area(x, y), self.style.clone());

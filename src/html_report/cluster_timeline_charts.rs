@@ -145,7 +145,7 @@ fn draw_lag(
     if let Some((span, lag @ 1..)) = highest.and_then(|span| Some((span, span.value?))) {
         let text = format!("{} behind", number(lag));
         let (x, y) = panel.to_canvas((span.to, track_top(index) + 0.5));
-        panel.write_on_background(&text, (x + 14, y));
+        panel.write_on_background(&text, (x + 14, y), PlotStyle::Text.text(HPos::Left));
     }
     Ok(())
 }
@@ -169,7 +169,7 @@ fn draw_span<T>(
         style,
         PlotStyle::Unavailable | PlotStyle::Unknown | PlotStyle::Grid
     ) {
-        panel.write_on_background(word, (left + 8, y));
+        panel.write_on_background(word, (left + 8, y), PlotStyle::Text.text(HPos::Left));
     } else if style == PlotStyle::GoodPale {
         panel.write(word, (left + 8, y), PlotStyle::Text.text(HPos::Left));
     } else {

@@ -126,14 +126,13 @@ fn draw_bar(
     let (left, y) = panel.to_canvas((from, middle));
     let (right, _) = panel.to_canvas((to, middle));
     let width = text_width(&bar.text);
-    let outside = |position| PlotStyle::Text.text(position);
+    let style = |position| PlotStyle::Text.text(position);
     if right + GAP + width <= WIDTH.cast_signed() {
-        panel.write(&bar.text, (right + GAP, y), outside(HPos::Left));
+        panel.write_on_background(&bar.text, (right + GAP, y), style(HPos::Left));
     } else if left - GAP - width >= LEFT {
-        panel.write(&bar.text, (left - GAP, y), outside(HPos::Right));
+        panel.write_on_background(&bar.text, (left - GAP, y), style(HPos::Right));
     } else {
-        let inside = PlotStyle::OnBar.text(HPos::Left);
-        panel.write(&bar.text, (left + GAP, y), inside);
+        panel.write_on_background(&bar.text, (left + GAP, y), style(HPos::Left));
     }
     Ok(())
 }
@@ -187,9 +186,9 @@ fn write_marker(panel: &mut Panel<'_, '_, '_>, track: usize, marker: &Marker, st
     let (x, y) = panel.to_canvas((marker.at, track_top(track) + 0.5));
     let text = marker_text(marker, style);
     if x + GAP / 2 + text_width(&text) <= WIDTH.cast_signed() {
-        panel.write(&text, (x + GAP / 2, y), style.text(HPos::Left));
+        panel.write_on_background(&text, (x + GAP / 2, y), style.text(HPos::Left));
     } else {
-        panel.write(&text, (x - GAP / 2, y), style.text(HPos::Right));
+        panel.write_on_background(&text, (x - GAP / 2, y), style.text(HPos::Right));
     }
 }
 

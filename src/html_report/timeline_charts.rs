@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use plotters::series::{AreaSeries, LineSeries};
+use plotters::style::text_anchor::HPos;
 
 use super::chart::{LEFT, Panel, Scale, TimeAxis};
 use super::format::{number, pluralize, seconds, to_f64, truncate, us_to_seconds};
@@ -86,7 +87,7 @@ fn shade_write_outage(panel: &mut Panel<'_, '_, '_>, timeline: &Timeline, top: f
     let stream = truncate(&outage.stream, MAX_NAME);
     let text = format!("write outage on {stream}: {}", seconds(to - from));
     let left = x.saturating_sub(text_width(&text) / 2).max(LEFT + 8);
-    panel.write_on_background(&text, (left, y + 22));
+    panel.write_on_background(&text, (left, y + 22), PlotStyle::Text.text(HPos::Left));
     Ok(())
 }
 
@@ -124,7 +125,7 @@ fn draw_columns(panel: &mut Panel<'_, '_, '_>, timeline: &Timeline, top: u64) ->
         if column.total() > top && has_width && x >= labelled_up_to {
             let text = format!("↑ {}", number(column.total()));
             let left = x.saturating_sub(text_width(&text) / 2).max(LEFT + 8);
-            panel.write_on_background(&text, (left, y + 58));
+            panel.write_on_background(&text, (left, y + 58), PlotStyle::Text.text(HPos::Left));
             labelled_up_to = x.saturating_add(LABEL_DISTANCE);
         }
         from += publishes.width;
