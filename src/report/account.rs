@@ -5,19 +5,24 @@ use serde_json::{Value, json};
 use super::backup::{defect_lines, result_text, sealed_text, stream_text, verification_json};
 use super::text_table;
 use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{AccountInfo, AccountRecord, AccountReport};
+use lifeboat_archive::offline::{AccountInfo, AccountRecord, AccountReport, VerifyResult};
 
-/// Formats the verification of an account backup: each stream, then the account.
+/// Formats the verification of an account backup: the result, then each stream. Those with defects come first.
 pub fn account_verification_text(report: &AccountReport) -> String {
-    let mut lines: Vec<String> = report.streams.iter().map(stream_text).collect();
-    lines.extend(defect_lines(&report.defects));
-    let result = result_text(report.result);
-    let sealed = sealed_text(report.sealed);
-    lines.push(format!(
-        "{result}: {} in {}; {sealed}",
-        count(report.streams.len() as u64, "stream"),
+    let (sound, defective): (Vec<_>, Vec<_>) =
+        (report.streams.iter()).partition(|stream| stream.result == VerifyResult::Sound);
+    let mut streams = count(report.streams.len() as u64, "stream");
+    if !defective.is_empty() {
+        streams = format!("{} of {streams}", defective.len());
+    }
+    let (result, sealed) = (result_text(report.result), sealed_text(report.sealed));
+
+    let mut lines = vec![format!(
+        "{result}: {streams} in {}; {sealed}",
         report.path.display()
-    ));
+    )];
+    lines.extend(defect_lines(&report.defects));
+    lines.extend(defective.into_iter().chain(sound).map(stream_text));
     lines.join("\n")
 }
 

@@ -1,17 +1,13 @@
-//! Formats audits as text and as JSON.
-
-use std::collections::BTreeMap;
+//! Joins the findings of an audit, and formats them as JSON.
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::count;
 use lifeboat_engine::audit::{
     Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
     Unchecked, age, coverage, messages_since,
 };
-use lifeboat_engine::system::Quorum;
 
 /// A finished audit.
 pub struct AuditView<'a> {
@@ -45,12 +41,10 @@ pub(super) struct Row<'a> {
     pub(super) consumer: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) node: Option<&'a str>,
-    detail: &'a str,
-}
-
-/// Formats an audit: all findings, checks that were not made, and a summary.
-pub fn audit_text(view: &AuditView<'_>) -> String {
-    AuditReport::new(view, &[]).text()
+    pub(super) detail: &'a str,
+    /// Whether data is gone already.
+    #[serde(skip)]
+    pub(super) is_loss: bool,
 }
 
 /// Converts an audit to JSON. Later versions only add keys.
@@ -68,6 +62,7 @@ impl<'a> AuditReport<'a> {
             consumer: one.consumer.as_deref(),
             node: None,
             detail: &one.detail,
+            is_loss: true,
         });
         let findings = view.findings.iter().map(|one| Row {
             severity: one.severity,
@@ -77,6 +72,7 @@ impl<'a> AuditReport<'a> {
             consumer: one.consumer.as_deref(),
             node: one.node.as_deref(),
             detail: &one.detail,
+            is_loss: false,
         });
         let mut rows: Vec<_> = findings.chain(absences).collect();
         rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
@@ -115,6 +111,7 @@ impl<'a> AuditReport<'a> {
             consumer: None,
             node: Some(&*one.node).filter(|node| !node.is_empty()),
             detail: &one.detail,
+            is_loss: false,
         }));
         self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
         self
@@ -164,48 +161,10 @@ impl<'a> AuditReport<'a> {
         all
     }
 
-    fn consumers(&self) -> u64 {
+    pub(super) fn consumers(&self) -> u64 {
         self.streams()
             .map(|(_, _, stream)| consumers_of(stream))
             .sum()
-    }
-
-    pub(crate) fn text(&self) -> String {
-        let mut lines: Vec<String> = self.rows.iter().map(finding_line).collect();
-        lines.extend(self.unchecked().iter().map(unchecked_line));
-        lines.extend(self.system.into_iter().flat_map(quorum_lines));
-        lines.push(self.summary());
-        lines.join("\n")
-    }
-
-    /// Formats an audit that has passed. Only warnings and critical findings are never left out.
-    pub(crate) fn brief_text(&self) -> String {
-        let (notes, alarms): (Vec<_>, Vec<_>) = self
-            .rows
-            .iter()
-            .partition(|row| row.severity == Severity::Note);
-        let mut details: Vec<_> = notes.into_iter().map(finding_line).collect();
-
-        details.extend(self.system.into_iter().flat_map(quorum_lines));
-        let mut lines: Vec<_> = alarms.into_iter().map(finding_line).collect();
-        lines.extend(abridge(&self.unchecked(), details));
-        lines.push(self.summary());
-        lines.join("\n")
-    }
-
-    fn summary(&self) -> String {
-        let accounts = self
-            .system
-            .map(|system| count(system.accounts.len() as u64, "account") + ", ");
-        format!(
-            "{} critical, {}, {}; {}{}, {}",
-            self.count(Severity::Critical),
-            count(self.count(Severity::Warning), "warning"),
-            count(self.count(Severity::Note), "note"),
-            accounts.unwrap_or_default(),
-            count(self.streams().count() as u64, "stream"),
-            count(self.consumers(), "consumer")
-        )
     }
 
     pub(crate) fn json(&self) -> Value {
@@ -236,78 +195,6 @@ impl<'a> AuditReport<'a> {
         }
         json
     }
-}
-
-/// Shortens the details of a healthy result, because a daily page of them teaches users to skip the output.
-pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String> {
-    const MAX_LINES: usize = 3;
-    let (routine, unusual): (Vec<_>, Vec<_>) =
-        unchecked.iter().partition(|check| check.is_routine());
-    let mut lines: Vec<_> = unusual.into_iter().map(unchecked_line).collect();
-    lines.extend(notes);
-    lines.extend(routine.into_iter().map(unchecked_line));
-    if lines.len() > MAX_LINES {
-        let hidden = lines.split_off(MAX_LINES - 1).len();
-        lines.push(format!(
-            "--details prints {hidden} more lines, with all that was not checked"
-        ));
-    }
-    lines
-}
-
-pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {
-    let label = if unchecked.no_response {
-        "no answer"
-    } else {
-        "not checked"
-    };
-    format!("{label}: {}", unchecked.what)
-}
-
-pub(super) fn meta_group_line(group: Quorum) -> String {
-    format!(
-        "meta group: {} of {} members respond, so it {}",
-        group.responding,
-        group.members,
-        group.margin()
-    )
-}
-
-fn quorum_lines(system: &SystemAudit) -> Vec<String> {
-    let mut streams = BTreeMap::<_, u64>::new();
-    for one in system
-        .accounts
-        .values()
-        .flat_map(|account| account.resilience.values())
-    {
-        *streams
-            .entry((one.quorum.survives, one.quorum.margin()))
-            .or_default() += 1;
-    }
-    let streams = streams
-        .into_iter()
-        .map(|((_, margin), number)| format!("{}: each {margin}", count(number, "stream")));
-    system
-        .meta_group
-        .map(meta_group_line)
-        .into_iter()
-        .chain(streams)
-        .collect()
-}
-
-fn finding_line(finding: &Row<'_>) -> String {
-    let path = Vec::from_iter(finding.account.into_iter().chain(finding.stream)).join("/");
-    let subject = match finding.consumer {
-        _ if path.is_empty() => path,
-        Some(consumer) => format!(" {path} > {consumer}"),
-        None => format!(" {path}"),
-    };
-    format!(
-        "{:8} {}{subject}: {}",
-        finding.severity.name(),
-        finding.kind,
-        finding.detail
-    )
 }
 
 fn consumers_of(stream: &StreamFacts) -> u64 {

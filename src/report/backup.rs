@@ -25,14 +25,14 @@ pub(super) fn stream_text(report: &VerifyReport) -> String {
     text_with_defects(report, &defects)
 }
 
-/// Formats the verification of a stream backup: the defects, then the result.
+/// Formats the verification of a stream backup: the result, then the defects.
 pub fn verification_text(report: &VerifyReport) -> String {
     text_with_defects(report, &report.defects)
 }
 
 fn text_with_defects(report: &VerifyReport, defects: &Defects) -> String {
-    let mut lines = defect_lines(defects);
-    lines.push(result_line(report));
+    let mut lines = vec![result_line(report)];
+    lines.extend(defect_lines(defects).iter().map(|line| format!("  {line}")));
     lines.join("\n")
 }
 

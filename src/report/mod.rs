@@ -4,6 +4,7 @@
 mod account;
 mod applied;
 mod audit;
+mod audit_text;
 mod backup;
 mod bindings;
 mod catalogue;
@@ -16,6 +17,7 @@ mod explore;
 mod json;
 mod junit;
 mod lab;
+mod layout;
 mod markdown;
 mod matrix;
 mod metrics;
@@ -43,7 +45,8 @@ mod writer_status;
 pub use account::{account_text, account_verification_json, account_verification_text};
 pub(crate) use applied::{applied_configs_text, count_steps};
 pub(crate) use audit::AuditReport;
-pub use audit::{AuditView, audit_json, audit_text};
+pub use audit::{AuditView, audit_json};
+pub use audit_text::audit_text;
 pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
 pub(crate) use bindings::step_bindings;
 
@@ -59,7 +62,8 @@ pub(crate) use explore::{
 pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
 pub use lab::{lab_text, lab_welcome};
-pub(crate) use lifeboat_drill::summary::app_answers;
+pub(crate) use layout::{Detail, elapsed_text};
+pub(crate) use lifeboat_drill::summary::{app_answers, fold};
 pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
 pub use markdown::restore_test_markdown;
 pub(crate) use matrix::MatrixReport;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::layout::elapsed_text;
 use super::tally::{TallyRow, tally_json, with_tally_text};
 use super::triage::brief_triage_text;
 use lifeboat_archive::model::parse_time_ns;
@@ -21,7 +22,7 @@ pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Dura
     )];
     lines.extend(remarks_of(recovery, healthy));
 
-    let elapsed = humantime::format_duration(Duration::from_secs(elapsed.as_secs()));
+    let elapsed = elapsed_text(elapsed);
     lines.push(format!("The recovery took {elapsed}."));
     if (recovery.journal.streams.values()).any(|record| record.remedy == Remedy::Restored) {
         lines.push(String::from(

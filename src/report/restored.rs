@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytesize::ByteSize;
 use serde_json::{Map, Value, json};
 
+use super::layout::{Detail, elapsed_text};
 use super::saved::add_counts;
 use lifeboat_archive::model::count;
 use lifeboat_engine::backup::{
@@ -37,12 +38,12 @@ pub(crate) fn restore_text(summary: &RestoreSummary) -> String {
         replicas => format!(" on {replicas} replicas"),
     };
     let mut text = format!(
-        "{}: {} up to sequence {} and {} restored and compared{replicas} in {:.1?}",
+        "{}: {} up to sequence {} and {} restored and compared{replicas} in {}",
         summary.stream,
         count(summary.messages, "message"),
         summary.last_sequence,
         count(summary.consumers as u64, "consumer"),
-        summary.elapsed
+        elapsed_text(summary.elapsed)
     );
     if let Some(directory) = &summary.replaced_backup {
         text.push_str("; the replaced stream is saved in ");
@@ -51,7 +52,7 @@ pub(crate) fn restore_text(summary: &RestoreSummary) -> String {
     text
 }
 
-pub(crate) fn plan_text(plan: &RestorePlan) -> String {
+pub(crate) fn plan_text(plan: &RestorePlan, detail: Detail) -> String {
     let action = match plan.action {
         Action::Create => "will be restored:",
         Action::NameInUse => {
@@ -63,19 +64,20 @@ pub(crate) fn plan_text(plan: &RestorePlan) -> String {
         Action::VerifyExisting => "was restored before and will be compared; the backup has",
     };
     let mut lines = vec![format!(
-        "{}: {action} {}, {}, {}, {}, as a {}",
+        "{}: {action} {}, {}, {}, {}",
         plan.stream,
         count(plan.messages, "message"),
         ByteSize::b(plan.bytes),
         count(plan.consumers.len() as u64, "consumer"),
         count(plan.replicas(), "replica"),
-        plan.format
     )];
     if let Some(existing) = &plan.existing {
         lines.push(format!("  {}", existing_text(existing, plan)));
     }
-    if let (Some(reason), false) = (plan.rewrite_reason, plan.action == Action::Skip) {
-        lines.push(format!("  the archive is rewritten: {reason}"));
+    if detail == Detail::Full && plan.action != Action::Skip {
+        lines.push(format!("  it is sent as a {}", plan.format));
+        let reason = plan.rewrite_reason.iter();
+        lines.extend(reason.map(|reason| format!("  the archive is rewritten: {reason}")));
     }
     for (label, texts) in [
         ("obstacle", &plan.obstacles),
@@ -123,8 +125,9 @@ pub(crate) fn plan_json(plan: &RestorePlan) -> Value {
     })
 }
 
-pub(crate) fn account_plan_text(plan: &AccountPlan) -> String {
-    let mut lines: Vec<String> = plan.streams().map(plan_text).collect();
+pub(crate) fn account_plan_text(plan: &AccountPlan, detail: Detail) -> String {
+    let mut lines = vec![account_plan_answer(plan)];
+    lines.extend(plan.streams().map(|stream| plan_text(stream, detail)));
     let not_restorable = plan.not_restorable.iter();
     lines.extend(not_restorable.map(|(name, error)| format!("{name}: can't be restored: {error}")));
     lines.extend(
@@ -133,21 +136,27 @@ pub(crate) fn account_plan_text(plan: &AccountPlan) -> String {
             .map(|part| format!("incomplete: {part}")),
     );
     lines.extend(plan.notes.iter().map(|text| format!("note: {text}")));
-    let (mut streams, mut messages, mut bytes, mut consumers) = (0, 0, 0, 0);
-    for stream in plan.streams() {
-        streams += 1;
-        messages += stream.messages;
-        bytes += stream.bytes.saturating_mul(stream.replicas());
-        consumers += stream.consumers.len() as u64;
-    }
-    lines.push(format!(
-        "total: {}, {}, {} on all replicas, {}",
-        count(streams, "stream"),
-        count(messages, "message"),
-        ByteSize::b(bytes),
-        count(consumers, "consumer"),
-    ));
     lines.join("\n")
+}
+
+fn account_plan_answer(plan: &AccountPlan) -> String {
+    let is_restored = |stream: &&RestorePlan| {
+        stream.obstacles.is_empty() && !matches!(stream.action, Action::Skip | Action::NameInUse)
+    };
+    let restored: Vec<_> = plan.streams().filter(is_restored).collect();
+    let sum = |figure: fn(&RestorePlan) -> u64| {
+        let figures = restored.iter().map(|stream| figure(stream));
+        figures.fold(0, u64::saturating_add)
+    };
+    let all = plan.streams().count() + plan.not_restorable.len();
+    format!(
+        "{} of {} can be restored: {}, {} on all replicas, {}.",
+        restored.len(),
+        count(all as u64, "stream"),
+        count(sum(|stream| stream.messages), "message"),
+        ByteSize::b(sum(|stream| stream.bytes.saturating_mul(stream.replicas()))),
+        count(sum(|stream| stream.consumers.len() as u64), "consumer"),
+    )
 }
 
 pub(crate) fn errors_json(errors: &BTreeMap<String, BackupError>) -> Map<String, Value> {
@@ -175,10 +184,10 @@ pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
     let (skipped, restored): (Vec<_>, Vec<_>) = streams.partition(|stream| stream.skipped);
     let messages = restored.iter().map(|stream| stream.messages).sum();
     let mut text = format!(
-        "{} restored and compared, {} in {:.1?}",
+        "{} restored and compared, {} in {}",
         count(restored.len() as u64, "stream"),
         count(messages, "message"),
-        summary.elapsed
+        elapsed_text(summary.elapsed)
     );
     let errors = summary.failed.values();
     let uncompared = errors

@@ -3,6 +3,7 @@
 use bytesize::ByteSize;
 use serde_json::{Map, Value, json};
 
+use super::layout::elapsed_text;
 use lifeboat_archive::model::count;
 use lifeboat_archive::offline::StreamRecord;
 use lifeboat_engine::backup::{AccountSummary, BackupSummary};
@@ -23,15 +24,14 @@ pub(crate) fn backup_json(summary: &BackupSummary) -> Value {
 pub(crate) fn backup_text(summary: &BackupSummary) -> String {
     let manifest = &summary.manifest;
     format!(
-        "{}: {} up to sequence {}, {}, {} in {:.1?}: {} ({})",
+        "{}: {} up to sequence {}, {}, {} in {}: {}",
         manifest.stream,
         count(manifest.messages, "message"),
         manifest.last_sequence,
         count(summary.consumers.len() as u64, "consumer"),
         ByteSize::b(manifest.archive_bytes),
-        summary.elapsed,
-        summary.directory.display(),
-        manifest.format
+        elapsed_text(summary.elapsed),
+        summary.directory.display()
     )
 }
 
@@ -55,11 +55,11 @@ pub(crate) fn account_backup_text(summary: &AccountSummary) -> String {
     let messages = manifests().map(|manifest| manifest.messages).sum();
     let bytes = manifests().map(|manifest| manifest.archive_bytes).sum();
     let mut text = format!(
-        "{} saved, {}, {} in {:.1?}: {}",
+        "{} saved, {}, {} in {}: {}",
         count(summary.streams.len() as u64, "stream"),
         count(messages, "message"),
         ByteSize::b(bytes),
-        summary.elapsed,
+        elapsed_text(summary.elapsed),
         summary.directory.display()
     );
     let number = |has_outcome: fn(&StreamRecord) -> bool| {

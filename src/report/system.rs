@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::account::{account_verification_json, account_verification_text};
 use super::backup::{defect_lines, result_text};
+use super::layout::{Detail, elapsed_text};
 use super::repository::{round_json, time_text};
 use super::restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, errors_json,
@@ -69,8 +70,8 @@ pub(crate) fn system_backup_text(summary: &SystemSummary) -> String {
     let mut lines = sections(&summary.accounts, account_backup_text);
     let content = content_text(summary.accounts.len(), &summary.record);
     lines.push(format!(
-        "{content} saved in {:.1?}: {}",
-        summary.elapsed,
+        "{content} saved in {}: {}",
+        elapsed_text(summary.elapsed),
         summary.directory.display()
     ));
     lines.join("\n")
@@ -125,13 +126,13 @@ pub(crate) fn system_verification_json(report: &SystemReport) -> Value {
 }
 
 pub(crate) fn system_verification_text(report: &SystemReport) -> String {
-    let mut lines = sections(&report.accounts, account_verification_text);
-    lines.push(format!(
+    let mut lines = vec![format!(
         "{}: {}",
         result_text(report.result),
         count(report.accounts.len() as u64, "account")
-    ));
+    )];
     lines.extend(defect_lines(&report.defects));
+    lines.extend(sections(&report.accounts, account_verification_text));
     lines.join("\n")
 }
 
@@ -181,8 +182,8 @@ pub(crate) fn system_plan_json(
     })
 }
 
-pub(crate) fn system_plan_text(plan: &SystemPlan) -> String {
-    let accounts = sections(plan.accounts(), account_plan_text);
+pub(crate) fn system_plan_text(plan: &SystemPlan, detail: Detail) -> String {
+    let accounts = sections(plan.accounts(), |plan| account_plan_text(plan, detail));
     [
         jwt_lines(&plan.jwts, "will be"),
         accounts,

@@ -23,7 +23,12 @@ pub(crate) fn tally_text(rows: &[TallyRow]) -> String {
         format!("{name:names$}  {came_back:>returned$}  {other:>kept$}  {missing}")
     });
     let notes = rows.iter().flat_map(TallyRow::notes);
-    table.chain(notes).collect::<Vec<_>>().join("\n")
+    let commands = rows.iter().flat_map(TallyRow::next_steps);
+    table
+        .chain(notes)
+        .chain(commands)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 pub(crate) fn tally_json(rows: &[TallyRow]) -> Value {
@@ -84,10 +89,7 @@ impl TallyRow {
     }
 
     fn describe_missing(&self, tally: &Tally) -> Vec<String> {
-        let lacks = tally.lacks.iter().zip(&self.commands);
-        let mut texts: Vec<_> = lacks
-            .map(|(lack, command)| describe_lack(lack, command.as_deref()))
-            .collect();
+        let mut texts: Vec<_> = tally.lacks.iter().map(describe_lack).collect();
         if tally.destroyed > 0 {
             texts.push(format!("{}, which no source has", tally.destroyed));
         }
@@ -103,6 +105,16 @@ impl TallyRow {
             texts.push(String::from("none that a backup or disk has"));
         }
         texts
+    }
+
+    fn next_steps(&self) -> impl Iterator<Item = String> {
+        let commands = self.commands.iter().flatten();
+        commands.map(|command| {
+            format!(
+                "To add missing messages to {}, run:\n  {command}",
+                self.stream
+            )
+        })
     }
 
     fn notes(&self) -> Vec<String> {
@@ -180,7 +192,7 @@ impl TallyRow {
     }
 }
 
-fn describe_lack(lack: &Lack, command: Option<&str>) -> String {
+fn describe_lack(lack: &Lack) -> String {
     let amount = match lack.undecided {
         0 => lack.missing.to_string(),
         undecided => format!("{} to {}", lack.missing, lack.missing + undecided),
@@ -198,8 +210,7 @@ fn describe_lack(lack: &Lack, command: Option<&str>) -> String {
             format!("{directory} has")
         }
     };
-    let command = command.map(|command| format!(": {command}"));
-    format!("{amount}, which {place}{}", command.unwrap_or_default())
+    format!("{amount}, which {place}")
 }
 
 fn describe_unconfirmed(stream: &str, jobs: &Lack) -> String {

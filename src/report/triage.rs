@@ -1,12 +1,11 @@
 //! Formats a triage: what has happened, what is at stake, and what to do.
 
-use super::audit::{abridge, meta_group_line, unchecked_line};
+use super::audit_text::{abridge, meta_group_line, unchecked_line};
+use lifeboat_archive::model::list_names;
 use lifeboat_engine::triage::{Case, Condition, Step, StreamTriage, Triage};
 
 /// The most lines for the streams of one case. The last line then has all further streams.
 const MAX_LINES: usize = 6;
-/// The most streams that a line names.
-const MAX_NAMES: usize = 5;
 
 pub(crate) fn triage_text(triage: &Triage) -> String {
     if triage.steps.is_empty() {
@@ -79,7 +78,7 @@ fn case_lines(streams: &[StreamTriage]) -> Vec<String> {
         format!(
             "{:13} {}{reason}",
             alike[0].case.to_string(),
-            names_of(alike)
+            list_names(alike.iter().map(|stream| stream.label()))
         )
     });
     lines.collect()
@@ -93,14 +92,6 @@ fn reason_of(stream: &StreamTriage) -> String {
         format!(": {}", stream.detail)
     } else {
         format!(": {}; missing: {}", stream.detail, missing.join(", "))
-    }
-}
-
-fn names_of(streams: &[&StreamTriage]) -> String {
-    let names: Vec<_> = streams.iter().map(|stream| stream.label()).collect();
-    match names.split_at(names.len().min(MAX_NAMES)) {
-        (named, []) => named.join(", "),
-        (named, others) => format!("{} and {} more", named.join(", "), others.len()),
     }
 }
 

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde_json::{Value, json};
 
 use crate::exit::Exit;
-use crate::report::printable;
+use crate::report::{Detail, printable};
 
 pub use deprecated::*;
 pub use drill::DrillProgress;
@@ -24,7 +24,7 @@ pub(crate) use exploration::ExplorationProgress;
 pub use terminal_frame::TerminalFrame;
 pub use transfer::{AccountBars, TransferProgress};
 pub(crate) use verbose::enable_verbose;
-pub(crate) use wrap::{wrap_indented, wrap_report};
+pub(crate) use wrap::{wrap_indented, wrap_prose, wrap_report};
 
 /// Prints data to standard output.
 ///
@@ -134,9 +134,18 @@ pub(crate) fn ask(question: &str) -> Option<String> {
     (bytes > 0).then(|| answer.trim().to_owned())
 }
 
+/// With `--verbose`, reports have their routine notes.
+pub(crate) fn detail() -> Detail {
+    if tracing::enabled!(tracing::Level::DEBUG) {
+        Detail::Full
+    } else {
+        Detail::Brief
+    }
+}
+
 /// Whether progress can be drawn: standard error is a terminal, and neither `--no-progress` nor `--verbose` is set.
 pub fn can_draw(no_progress: bool) -> bool {
-    !no_progress && !tracing::enabled!(tracing::Level::DEBUG) && io::stderr().is_terminal()
+    !no_progress && detail() == Detail::Brief && io::stderr().is_terminal()
 }
 
 /// Returns the time of day in UTC, for log lines.

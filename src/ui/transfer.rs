@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{clock, event, json_events_enabled, status};
 use crate::compat::backup_output::{STREAM_EVENT, old_event};
+use crate::report::elapsed_text;
 use crate::report::printable;
 use crate::restore_test::{RestoreTestListener, StreamTest};
 use lifeboat_archive::model::count;
@@ -257,7 +258,7 @@ impl AccountProgress for AccountBars {
         });
         let messages = count(manifest.messages, "message");
         let bytes = ByteSize(manifest.archive_bytes);
-        let text = format!("{messages}, {bytes} in {:.1?}", taken.elapsed);
+        let text = format!("{messages}, {bytes} in {}", elapsed_text(taken.elapsed));
         self.finish_stream("saved", fields, &manifest.stream, Ok(&text));
     }
 
@@ -278,7 +279,7 @@ impl AccountProgress for AccountBars {
             String::from("skipped, because the stream exists")
         } else {
             let messages = count(restored.messages, "message");
-            format!("{messages} in {:.1?}", restored.elapsed)
+            format!("{messages} in {}", elapsed_text(restored.elapsed))
         };
         let is_unrestored = restored.skipped && !restored.missing.is_empty();
         let outcome = if is_unrestored {

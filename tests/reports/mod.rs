@@ -4,3 +4,4 @@ mod html;
 mod needs_browser;
 mod snapshots;
 mod text;
+mod transcripts;

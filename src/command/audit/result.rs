@@ -9,7 +9,7 @@ use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
 use crate::compat::backup_output::AUDIT;
 use crate::exit::Exit;
-use crate::report::AuditReport;
+use crate::report::{AuditReport, Detail};
 use crate::ui;
 use lifeboat_engine::audit::{Facts, Finding, Rules, Severity, allow_single_replicas, check};
 
@@ -41,17 +41,19 @@ pub(super) fn report_accepted(recorder: &Recorder<'_>) {
 
 pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
     let exit = exit_code(report, &options.fail_on);
-    let is_brief = exit == Exit::Done && !options.details;
+    let text = || {
+        if options.details || ui::detail() == Detail::Full {
+            report.text(Detail::Full)
+        } else if exit == Exit::Done {
+            report.passed_text()
+        } else {
+            report.text(Detail::Brief)
+        }
+    };
     print_result(
         options.output.json,
         || AUDIT.add_to(report.json()),
-        || {
-            if is_brief {
-                report.brief_text()
-            } else {
-                report.text()
-            }
-        },
+        || ui::wrap_prose(&text()),
     )?;
     metrics.write(|| report.metrics())?;
     Ok(exit)

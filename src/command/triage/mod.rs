@@ -11,7 +11,7 @@ use super::Outcome;
 use super::output::print_result;
 use crate::cli::Triage;
 use crate::exit::Exit;
-use crate::report::{brief_triage_text, triage_text};
+use crate::report::{Detail, brief_triage_text, triage_text};
 use crate::ui;
 use examine::{Knowledge, examine};
 use lifeboat_engine::triage::Verdict;
@@ -21,13 +21,18 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
         ui::enable_json_events();
     }
     let result = examine(&arguments, Knowledge::of(&arguments)).await?;
-    let is_brief = result.verdict == Verdict::Healthy && !arguments.details;
+    let is_brief =
+        result.verdict == Verdict::Healthy && !arguments.details && ui::detail() == Detail::Brief;
     let text = if is_brief {
         brief_triage_text
     } else {
         triage_text
     };
-    print_result(arguments.json, || &result, || text(&result))?;
+    print_result(
+        arguments.json,
+        || &result,
+        || ui::wrap_prose(&text(&result)),
+    )?;
     Ok(match result.verdict {
         Verdict::Healthy => Exit::Done,
         Verdict::NeedsAction => Exit::Failed,

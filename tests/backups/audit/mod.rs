@@ -171,12 +171,12 @@ fn check_text(context: &TestContext) {
     let called = audit(context, &[]).expect_code(10);
     let lines: Vec<_> = called.stdout.lines().collect();
     assert!(
-        lines[0].starts_with("critical r1-stream ONE: only copy"),
+        lines[1].starts_with("critical r1-stream ONE: only copy"),
         "{lines:#?}"
     );
-    assert_eq!(
-        *lines.last().unwrap(),
-        "2 critical, 3 warnings, 0 notes; 4 streams, 4 consumers"
+    assert!(
+        lines[0].ends_with("(2 critical, 3 warnings, 0 notes; 4 streams, 4 consumers)."),
+        "{lines:#?}"
     );
     assert!(
         called

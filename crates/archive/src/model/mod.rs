@@ -36,6 +36,8 @@ pub use retention::Retention;
 pub use size::{SizeUnits, parse_size};
 pub use subject::SubjectPattern;
 pub use system_filter::SystemFilter;
+#[doc(hidden)]
+pub use text::list_names;
 pub use text::{count, did_you_mean, most_similar};
 pub use upstreams::{
     copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,

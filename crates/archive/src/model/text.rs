@@ -28,6 +28,19 @@ pub fn most_similar<'a, S: AsRef<str>>(word: &str, names: &'a [S]) -> Option<&'a
         .filter(|name| similarity(name) >= MIN_SIMILARITY)
 }
 
+/// Returns `A, B` for a few names, and `A, B, C, D, E, F and 2 more` for many.
+#[doc(hidden)]
+pub fn list_names<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
+    const MAX_NAMES: usize = 6;
+    let mut names = names.into_iter();
+    let shown: Vec<_> = names.by_ref().take(MAX_NAMES).collect();
+    let shown: Vec<_> = shown.iter().map(AsRef::as_ref).collect();
+    match names.count() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -15,6 +15,7 @@ pub(crate) use stream_id::StreamId;
 pub use stream_source::StreamSource;
 pub use test_result::{ExpectedResult, TestResult};
 
+pub(crate) use rejection::is_conflict;
 #[doc(hidden)]
 pub use {
     consumer_rules::ConsumerRules,

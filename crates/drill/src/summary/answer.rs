@@ -1,10 +1,10 @@
 //! The first sentence of a report: whether the drills have passed, and what went wrong.
 
 use super::findings::in_order;
-use super::folding::list_names;
 use crate::checker::Run;
 use crate::model::{FindingKind, TestResult};
 use lifeboat_archive::model::count;
+use lifeboat_archive::model::list_names;
 
 const LOSSES: [FindingKind; 3] = [
     FindingKind::LostPrefix,

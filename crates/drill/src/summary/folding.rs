@@ -2,7 +2,7 @@
 //!
 //! "stream A: 3 messages are lost" and "stream B: 40 messages are lost" become "stream A: 3 messages are lost (likewise B)".
 
-const MAX_NAMES: usize = 6;
+use lifeboat_archive::model::list_names;
 
 struct Group<'a> {
     first: String,
@@ -11,7 +11,8 @@ struct Group<'a> {
     streams: Vec<&'a str>,
 }
 
-pub(super) fn fold(lines: impl IntoIterator<Item = String>, streams: &[&str]) -> Vec<String> {
+/// Joins the lines that differ only in one of the `streams`, and in their figures.
+pub fn fold(lines: impl IntoIterator<Item = String>, streams: &[&str]) -> Vec<String> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for line in lines {
         let stream = only_stream_in(&line, streams);
@@ -35,13 +36,6 @@ pub(super) fn fold(lines: impl IntoIterator<Item = String>, streams: &[&str]) ->
     groups.into_iter().map(text_of).collect()
 }
 
-pub(super) fn list_names(names: &[&str]) -> String {
-    match names.split_at(names.len().min(MAX_NAMES)) {
-        (shown, []) => shown.join(", "),
-        (shown, others) => format!("{} and {} more", shown.join(", "), others.len()),
-    }
-}
-
 fn only_stream_in<'a>(line: &str, streams: &[&'a str]) -> Option<&'a str> {
     let is_in_name = |character: char| character.is_alphanumeric() || character == '_';
     let mut named = streams.iter().filter(|name| {
@@ -54,11 +48,13 @@ fn only_stream_in<'a>(line: &str, streams: &[&'a str]) -> Option<&'a str> {
     named.next().is_none().then_some(first)
 }
 
-/// The text around the name of the stream, without its figures.
+/// The text around the name of the stream, without its figures. The digits in a name, such as `n1`, stay.
 fn shape_of(line: &str, stream: &str) -> Vec<String> {
-    let without_digits =
-        |part: &str| part.replace(|character: char| character.is_ascii_digit(), "");
-    line.split(stream).map(without_digits).collect()
+    let is_figure = |character: char| character.is_ascii_digit() || ".-–(".contains(character);
+    let words = line.split(stream).flat_map(|part| part.split(' '));
+    words
+        .map(|word| word.trim_start_matches(is_figure).to_owned())
+        .collect()
 }
 
 #[cfg(test)]
@@ -73,6 +69,12 @@ mod tests {
     fn lines_that_differ_only_in_streams_and_figures_are_folded() {
         let lines = ["A lacks 3", "B is gone", "B lacks 40", "AB lacks 7"];
         assert_eq!(folded(&lines), ["A lacks 3 (likewise B, AB)", "B is gone"]);
+    }
+
+    #[test]
+    fn lines_about_different_nodes_stay() {
+        let lines = ["A is only on nats-0", "B is only on nats-1"];
+        assert_eq!(folded(&lines), lines);
     }
 
     #[test]

@@ -141,6 +141,12 @@ impl Backup {
     pub fn taken_at_text(&self) -> String {
         self.taken_at.format(&Rfc3339).unwrap_or_default()
     }
+
+    /// Returns that time to the second, for a sentence that also has the path.
+    pub(crate) fn taken_at_second(&self) -> String {
+        let second = self.taken_at.replace_nanosecond(0).unwrap_or(self.taken_at);
+        second.format(&Rfc3339).unwrap_or_default()
+    }
 }
 
 #[cfg(test)]

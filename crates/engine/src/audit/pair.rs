@@ -122,7 +122,7 @@ impl<'a> Pair<'a> {
     }
 
     fn absence(self, kind: AbsenceKind, what: &str, severity: Severity) -> Absence {
-        let (time, path) = (self.backup.taken_at_text(), self.backup.path.display());
+        let (time, path) = (self.backup.taken_at_second(), self.backup.path.display());
         let detail = format!(
             "{what}; restore its backup of {time} at {path}, or {}",
             acceptance_of(&self.reader.label(self.name))

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use lifeboat_archive::model::list_names;
+
 use super::blame::{Blame, Mistake};
 use crate::history::{Bar, Clue, Denial};
 
-const MAX_NAMES: usize = 6;
 const MAX_REASONS: usize = 4;
 
 pub(super) fn summary(blame: &Blame<'_>) -> String {
@@ -19,29 +20,29 @@ pub(super) fn summary(blame: &Blame<'_>) -> String {
 
 fn describe_mistake(mistake: &Mistake<'_>) -> String {
     match mistake {
-        Mistake::NotSaved(streams) => format!("took no snapshot of {}", list(streams)),
+        Mistake::NotSaved(streams) => format!("took no snapshot of {}", list_names(streams)),
         Mistake::SavedWithoutConsumers(streams) => format!(
             "the backup has no consumers of {}; remove --no-consumers",
-            list(streams)
+            list_names(streams)
         ),
         Mistake::NotRestored {
             streams,
             are_in_the_way: false,
-        } => format!("did not restore {}", list(streams)),
+        } => format!("did not restore {}", list_names(streams)),
         Mistake::NotRestored {
             streams,
             are_in_the_way: true,
         } => format!(
             "did not restore {}, which had returned empty",
-            list(streams)
+            list_names(streams)
         ),
         Mistake::Purged(stream) => format!("purged or deleted messages of {stream}"),
         Mistake::RolledBack(streams) => format!(
             "replaced {}, which had newer messages than the backup",
-            list(streams)
+            list_names(streams)
         ),
         Mistake::ConsumersMissing(streams) => {
-            format!("left consumers of {} missing", list(streams))
+            format!("left consumers of {} missing", list_names(streams))
         }
         Mistake::Changed(finding) => {
             let part = finding.parts.iter().find(|part| part.stream().is_some());
@@ -51,14 +52,6 @@ fn describe_mistake(mistake: &Mistake<'_>) -> String {
                 finding.text
             )
         }
-    }
-}
-
-fn list(names: &BTreeSet<&str>) -> String {
-    let shown = Vec::from_iter(names.iter().copied().take(MAX_NAMES)).join(", ");
-    match names.len().saturating_sub(MAX_NAMES) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
     }
 }
 
@@ -73,12 +66,12 @@ pub(super) fn reasons(blame: &Blame<'_>) -> Vec<String> {
     );
     // One missing wildcard causes a denial for each stream.
     refusals.dedup_by(|clue, earlier| {
-        denied_operation(clue).is_some() && denied_operation(clue) == denied_operation(earlier)
+        denied_pattern(clue).is_some() && denied_pattern(clue) == denied_pattern(earlier)
     });
     // The transfer itself says more than the requests with which a tool prepares it.
     refusals.sort_by_key(|clue| {
-        denied_operation(clue)
-            .is_some_and(|tokens| !tokens.contains(&"RESTORE") && !tokens.contains(&"SNAPSHOT"))
+        denied_pattern(clue)
+            .is_some_and(|pattern| !pattern.contains("RESTORE") && !pattern.contains("SNAPSHOT"))
     });
     let remedy = permissions_for(&refusals);
     let reasons = refusals.into_iter().take(MAX_REASONS).map(describe);
@@ -124,23 +117,6 @@ fn denied_pattern(clue: &Clue) -> Option<String> {
     } else {
         subject.clone()
     })
-}
-
-/// Returns the tokens of a denied subject before the name of the stream, such as those of `$JS.API.STREAM.RESTORE`.
-fn denied_operation(clue: &Clue) -> Option<Vec<&str>> {
-    let Clue::Denied {
-        denial: Denial::Publish(subject),
-        ..
-    } = clue
-    else {
-        return None;
-    };
-    let tokens = if subject.starts_with("$JS.SNAPSHOT.") {
-        3
-    } else {
-        4
-    };
-    Some(subject.split('.').take(tokens).collect())
 }
 
 /// Whether the drill let something pass that can fail in production.

@@ -10,11 +10,8 @@ use super::sendings::{Sending, SendingKind, Setbacks, group};
 use super::stream::{Model, StreamCheck};
 use crate::checker::index::{Attempt, Key};
 use crate::history::{NO_RESPONDERS, PublishOutcome};
-use crate::model::matches;
+use crate::model::{is_conflict, matches};
 use lifeboat_archive::model::Digest;
-
-/// The ends of the errors with which a stream rejects a compare-and-set. The client then decides anew what to send.
-const CONFLICTS: [&str; 3] = ["(10070)", "(10071)", "(10164)"];
 
 /// A message at one sequence of a stream.
 #[derive(Debug, Clone, Copy)]
@@ -177,11 +174,7 @@ impl<'a> StreamCheck<'a> {
                 PublishOutcome::Acknowledged(ack) => {
                     ack.stream.as_deref() == Some(self.stream.name)
                 }
-                PublishOutcome::Rejected { reason }
-                    if CONFLICTS.iter().any(|code| reason.ends_with(code)) =>
-                {
-                    false
-                }
+                PublishOutcome::Rejected { reason } if is_conflict(reason) => false,
                 PublishOutcome::Rejected { .. } | PublishOutcome::Unknown { .. } => {
                     self.listens_on(&publish.subject)
                 }

@@ -83,7 +83,7 @@ impl Pair<'_> {
         let what = "the stream lacks this consumer";
         let detail = format!(
             "{what}; `lifeboat restore consumer` gets it from the backup of {} at {}, or {}",
-            self.backup.taken_at_text(),
+            self.backup.taken_at_second(),
             self.backup.path.display(),
             self.acceptance_of_consumer(&consumer)
         );

@@ -119,7 +119,7 @@ impl Pair<'_> {
         let what = format!("{loss}, unless its consumer has finished them and was then reset");
         let detail = format!(
             "{what}; compare the work that was done with its backup of {} at {}, and {}",
-            self.backup.taken_at_text(),
+            self.backup.taken_at_second(),
             self.backup.path.display(),
             acceptance_of(&self.reader.label(self.name))
         );

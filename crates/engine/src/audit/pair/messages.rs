@@ -70,7 +70,7 @@ impl Outcome<'_> {
         let messages = self.verdict.ledger.count(doubt);
         let backup = self.pair.backup;
         (messages > 0 && !doubt.is_routine()).then(|| {
-            let (time, path) = (backup.taken_at_text(), backup.path.display());
+            let (time, path) = (backup.taken_at_second(), backup.path.display());
             format!("{messages} {IN_BACKUP} {time} at {path}")
         })
     }

@@ -1,0 +1,176 @@
+//! Formats an audit for people.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lifeboat_archive::model::{count, list_names};
+use lifeboat_drill::summary::fold;
+use lifeboat_engine::audit::{Severity, SystemAudit, Unchecked};
+use lifeboat_engine::system::Quorum;
+
+use super::audit::{AuditReport, AuditView, Row};
+use super::layout::Detail;
+
+/// Formats an audit: a summary, all findings, and the checks that were not made.
+pub fn audit_text(view: &AuditView<'_>) -> String {
+    AuditReport::new(view, &[]).text(Detail::Full)
+}
+
+impl AuditReport<'_> {
+    pub(crate) fn text(&self, detail: Detail) -> String {
+        let mut lines = vec![self.answer()];
+        lines.extend(finding_lines(&self.rows, detail));
+        lines.extend(self.unchecked().iter().map(unchecked_line));
+        lines.extend(self.system.into_iter().flat_map(quorum_lines));
+        lines.join("\n")
+    }
+
+    /// Formats an audit that has passed. Only warnings and critical findings are never left out.
+    pub(crate) fn passed_text(&self) -> String {
+        let alarms = self
+            .rows
+            .partition_point(|row| row.severity > Severity::Note);
+        let (alarms, notes) = self.rows.split_at(alarms);
+        let mut details = finding_lines(notes, Detail::Brief);
+        details.extend(self.system.into_iter().flat_map(quorum_lines));
+
+        let mut lines = vec![self.answer()];
+        lines.extend(finding_lines(alarms, Detail::Brief));
+        lines.extend(abridge(&self.unchecked(), details));
+        lines.join("\n")
+    }
+
+    fn answer(&self) -> String {
+        let critical = self
+            .rows
+            .iter()
+            .filter(|row| row.severity == Severity::Critical);
+        let (losses, risks): (Vec<_>, Vec<_>) = critical.partition(|row| row.is_loss);
+        let verdict = if !losses.is_empty() {
+            format!("Data is missing from {}", list_places(&losses))
+        } else if !risks.is_empty() {
+            format!("Action is needed for {}", list_places(&risks))
+        } else if self.unchecked().iter().any(|check| check.no_response) {
+            String::from("The result is unknown, because a check got no answer")
+        } else if self.count(Severity::Warning) > 0 {
+            String::from("The audit has only warnings")
+        } else {
+            String::from("The audit has found no problem")
+        };
+        format!("{verdict} ({}).", self.summary())
+    }
+
+    fn summary(&self) -> String {
+        let accounts = self
+            .system
+            .map(|system| count(system.accounts.len() as u64, "account") + ", ");
+        format!(
+            "{} critical, {}, {}; {}{}, {}",
+            self.count(Severity::Critical),
+            count(self.count(Severity::Warning), "warning"),
+            count(self.count(Severity::Note), "note"),
+            accounts.unwrap_or_default(),
+            count(self.streams().count() as u64, "stream"),
+            count(self.consumers(), "consumer")
+        )
+    }
+}
+
+fn list_places(rows: &[&Row<'_>]) -> String {
+    let places = rows.iter().map(|row| match row.stream {
+        Some(_) => path_of(row),
+        None => row.node.or(row.account).unwrap_or("the cluster").to_owned(),
+    });
+    list_names(places.collect::<BTreeSet<_>>())
+}
+
+/// Streams with the same risk share a line. Each loss keeps its own, with its figures.
+fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
+    let risks = rows
+        .iter()
+        .filter(|row| detail == Detail::Brief && row.stream.is_some());
+    let paths: BTreeSet<_> = risks.map(path_of).collect();
+    let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+    let groups = rows.chunk_by(|row, next| row.is_loss == next.is_loss);
+    let lines = groups.flat_map(|group| {
+        let foldable = if group[0].is_loss { &[][..] } else { &paths };
+        fold(group.iter().map(finding_line), foldable)
+    });
+    lines.collect()
+}
+
+fn path_of(row: &Row<'_>) -> String {
+    let parts: Vec<_> = row.account.into_iter().chain(row.stream).collect();
+    parts.join("/")
+}
+
+/// Shortens the details of a healthy result, because a daily page of them teaches users to skip the output.
+pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String> {
+    const MAX_LINES: usize = 3;
+    let (routine, unusual): (Vec<_>, Vec<_>) =
+        unchecked.iter().partition(|check| check.is_routine());
+    let mut lines: Vec<_> = unusual.into_iter().map(unchecked_line).collect();
+    lines.extend(notes);
+    lines.extend(routine.into_iter().map(unchecked_line));
+    if lines.len() > MAX_LINES {
+        let hidden = lines.split_off(MAX_LINES - 1).len();
+        lines.push(format!(
+            "--details prints {hidden} more lines, with all that was not checked"
+        ));
+    }
+    lines
+}
+
+pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {
+    let label = if unchecked.no_response {
+        "no answer"
+    } else {
+        "not checked"
+    };
+    format!("{label}: {}", unchecked.what)
+}
+
+pub(super) fn meta_group_line(group: Quorum) -> String {
+    format!(
+        "meta group: {} of {} members respond, so it {}",
+        group.responding,
+        group.members,
+        group.margin()
+    )
+}
+
+fn quorum_lines(system: &SystemAudit) -> Vec<String> {
+    let mut streams = BTreeMap::<_, u64>::new();
+    for one in system
+        .accounts
+        .values()
+        .flat_map(|account| account.resilience.values())
+    {
+        *streams
+            .entry((one.quorum.survives, one.quorum.margin()))
+            .or_default() += 1;
+    }
+    let streams = streams
+        .into_iter()
+        .map(|((_, margin), number)| format!("{}: each {margin}", count(number, "stream")));
+    system
+        .meta_group
+        .map(meta_group_line)
+        .into_iter()
+        .chain(streams)
+        .collect()
+}
+
+fn finding_line(finding: &Row<'_>) -> String {
+    let path = path_of(finding);
+    let subject = match finding.consumer {
+        _ if path.is_empty() => path,
+        Some(consumer) => format!(" {path} > {consumer}"),
+        None => format!(" {path}"),
+    };
+    format!(
+        "{:8} {}{subject}: {}",
+        finding.severity.name(),
+        finding.kind,
+        finding.detail
+    )
+}
