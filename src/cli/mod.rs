@@ -120,7 +120,7 @@ pub struct Cli {
     /// The command. Without one, the program shows what to try first.
     #[command(subcommand)]
     pub(crate) command: Option<Command>,
-    /// Print routine notes, and log requests, responses and retries to standard error, without secrets and payloads
+    /// Print routine notes, and log requests and retries, without secrets and payloads
     #[arg(long, global = true, help_heading = "Diagnosis")]
     pub(crate) verbose: bool,
 }

@@ -1,11 +1,11 @@
-//! The keys that format 3 adds to each run of a track record. The public [`crate::matrix::RunSummary`] can get no new fields.
+//! The keys that format 3 adds to each run of a track record. The public `RunSummary` can get no new fields.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::matrix::Results;
+use crate::checker::RunRecord;
 
 /// Runs from before format 3 have none of these keys.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -36,14 +36,13 @@ impl RunDetails {
         Ok(details)
     }
 
-    pub(crate) fn add_results(&mut self, results: &Results) {
-        for (run, release) in results.runs_with_releases() {
-            let details = Details {
-                lifeboat: release.map(str::to_owned),
-                acknowledged: Some(run.report.metrics.acknowledged),
-            };
-            self.add(&run.began_at, details);
-        }
+    /// `release` has judged the run.
+    pub(crate) fn add_run(&mut self, run: &RunRecord, release: Option<&str>) {
+        let details = Details {
+            lifeboat: release.map(str::to_owned),
+            acknowledged: Some(run.report.metrics.acknowledged),
+        };
+        self.add(&run.began_at, details);
     }
 
     fn add(&mut self, began_at: &str, details: Details) {

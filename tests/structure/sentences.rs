@@ -39,6 +39,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     "harness/src/runtime/container/volume.rs",
     "src/html_report/plot_style.rs",
     // The syntax of scenarios and of generated pages, and the plural of a noun.
+    "crates/drill/src/scenario/parts.rs",
     "crates/drill/src/scenario/recorder.rs",
     "crates/drill/src/spec/node_selector.rs",
     "src/cli/catalogue.rs",

@@ -81,7 +81,9 @@ impl TrackRecord {
             None => (new, RunDetails::default()),
         };
         let kept = kept.without_artifacts();
-        details.add_results(results);
+        for (run, release) in results.runs_with_releases() {
+            details.add_run(run, release);
+        }
         let rows = kept.rows.iter().map(|row| details.row_json(row));
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;

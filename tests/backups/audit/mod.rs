@@ -563,7 +563,7 @@ async fn is_inconclusive_without_access_to_the_system_account() {
         let login = ["--sys-user", &user.user, "--sys-password", password];
         let called = audit(&context, &login).expect_code(11);
         assert!(called.stdout.contains("no answer: "), "{}", called.stdout);
-        assert!(called.stdout.ends_with("0 streams, 0 consumers\n"));
+        assert!(called.stdout.contains("0 streams, 0 consumers).\n"));
     }
     let _exit = audit(&context, &[]).expect_code(0);
 }
