@@ -140,7 +140,7 @@ impl Cli {
             if let Some(note) = line.note() {
                 ui::status(&format!("note: {note}"));
             }
-            system::suggest_one_account(error).exit()
+            qualify::suggest_qualify(system::suggest_one_account(error)).exit()
         });
         notes::print(line.note(), &matches);
         if let Some(exit) = run_catalogue(&matches) {
@@ -166,10 +166,10 @@ pub(crate) enum Command {
     /// Run drills: break real clusters, recover them, and check what was lost
     #[command(subcommand)]
     Drill(Drill),
-    /// Try an upgrade of nats-server with your streams, and report new problems
+    /// Try an upgrade of nats-server with your streams, and report what it breaks and fixes
     ///
-    /// Six drills run on temporary clusters. A drill that does not pass is repeated, with and without the upgrade. The exit
-    /// code is 0 if no problem is new, 10 if one is, and 11 if that is unknown.
+    /// Six drills run on temporary clusters, and both versions answer random requests. The exit code is 0 if the upgrade breaks
+    /// nothing that you use, 10 if it does, and 11 if that is unknown.
     Qualify(Box<Qualify>),
     /// Start a cluster to break and repair step by step
     ///

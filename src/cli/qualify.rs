@@ -4,6 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use clap::error::{ContextKind, ContextValue};
+use lifeboat_archive::model::did_you_mean;
+use lifeboat_compare::{Feature, Features};
 
 use super::connect::Connect;
 
@@ -16,12 +19,21 @@ pub(crate) struct Qualify {
     /// The version, binary or image that you run [default: the version of the live system]
     #[arg(long, value_name = "SERVER")]
     pub from: Option<String>,
-    /// The version, binary or image to upgrade to
+    /// The version, binary or image to upgrade to; `latest` is the newest release that Lifeboat knows
     #[arg(long, value_name = "SERVER")]
     pub to: String,
     /// Your streams and consumers; can be repeated [default: those of --context or --server, or else a standard account]
     #[arg(long, value_name = "PATH")]
     pub definitions: Vec<PathBuf>,
+    /// Features that your clients use, such as purge,nak; `all` counts every regression
+    #[arg(long, value_name = "FEATURES", value_delimiter = ',', value_parser = feature, long_help = describe_uses())]
+    pub uses: Vec<Features>,
+    /// Artifacts of your services' drills, tests or labs, whose requests show further features [default: lifeboat-runs]
+    #[arg(long, value_name = "DIR")]
+    pub runs: Vec<PathBuf>,
+    /// Reject an upgrade from which you can't go back
+    #[arg(long)]
+    pub require_way_back: bool,
     /// Take limits and timing from this nats-server configuration
     #[arg(long, value_name = "FILE")]
     pub server_config: Option<PathBuf>,
@@ -48,4 +60,45 @@ pub(crate) struct Qualify {
     pub no_progress: bool,
     #[command(flatten)]
     pub connect: Connect,
+}
+
+fn feature_names() -> Vec<&'static str> {
+    Feature::all()
+        .iter()
+        .map(|feature| feature.name.as_str())
+        .collect()
+}
+
+fn describe_uses() -> String {
+    format!(
+        "Features that your clients use, beside those that your definitions, messages and runs show; `all` counts every regression\n\n\
+         The features are {}.",
+        feature_names().join(", ")
+    )
+}
+
+fn feature(name: &str) -> Result<Features, String> {
+    let name = name.trim();
+    match Feature::named(name) {
+        Some(feature) => Ok(Features::from_iter([feature])),
+        None if name == "all" => Ok(Feature::all().iter().collect()),
+        None => Err(format!(
+            "--help lists the features{}",
+            did_you_mean(name, &feature_names())
+        )),
+    }
+}
+
+/// Adds a tip to the error about a command `upgrade`.
+pub(super) fn suggest_qualify(mut error: clap::Error) -> clap::Error {
+    const TIP: &str =
+        "to try an upgrade of nats-server, run `lifeboat qualify --to VERSION --context NAME`";
+    let command = error.get(ContextKind::InvalidSubcommand);
+    if command.is_some_and(|name| name.to_string() == "upgrade") {
+        error.insert(
+            ContextKind::Suggested,
+            ContextValue::StyledStrs(vec![TIP.into()]),
+        );
+    }
+    error
 }

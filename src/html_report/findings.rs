@@ -64,7 +64,7 @@ fn card(finding: &Finding) -> Markup {
 }
 
 /// Renders the parts between backticks as code.
-fn with_code(text: &str) -> Markup {
+pub(super) fn with_code(text: &str) -> Markup {
     html! {
         @for (part, is_code) in text.split('`').zip([false, true].into_iter().cycle()) {
             @if is_code { code { (part) } } @else { (part) }

@@ -26,6 +26,9 @@ const LABELS: [&str; 9] = [
     "deliver_group",
 ];
 
+/// A drill sends too few messages to reach each of hundreds of filters.
+const MAX_EQUAL_CONSUMERS: usize = 10;
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Account {
     pub(super) streams: BTreeMap<String, Stream>,
@@ -34,7 +37,7 @@ pub(crate) struct Account {
 #[derive(Debug, Clone)]
 pub(super) struct Stream {
     pub(super) config: Config,
-    consumers: Vec<Config>,
+    pub(super) consumers: Vec<Config>,
 }
 
 impl Account {
@@ -63,6 +66,34 @@ impl Account {
 
     pub(crate) fn names(&self) -> BTreeSet<String> {
         self.streams.keys().cloned().collect()
+    }
+
+    pub(crate) fn count_consumers(&self) -> usize {
+        self.streams
+            .values()
+            .map(|stream| stream.consumers.len())
+            .sum()
+    }
+
+    /// Returns each stream with its configuration and those of its consumers.
+    pub(crate) fn configs(&self) -> impl Iterator<Item = (&str, &Config, &[Config])> {
+        let streams = self.streams.iter();
+        streams.map(|(name, stream)| (&**name, &stream.config, &*stream.consumers))
+    }
+
+    /// Keeps a few of the consumers of a stream that differ only in their names and filters.
+    pub(crate) fn with_few_consumers(mut self) -> Self {
+        for stream in self.streams.values_mut() {
+            let mut counts = BTreeMap::<String, usize>::new();
+            stream.consumers.retain(|config| {
+                let count = counts
+                    .entry(without_labels(&json!(config)).to_string())
+                    .or_default();
+                *count += 1;
+                *count <= MAX_EQUAL_CONSUMERS
+            });
+        }
+        self
     }
 
     /// Keeps one of the streams that differ only in their names and subjects, and the streams that it copies.
@@ -180,14 +211,17 @@ fn without_labels(value: &Value) -> Value {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-
-    pub(crate) fn account(streams: &Value) -> Account {
+impl Account {
+    pub(crate) fn sketch(streams: &Value) -> Self {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), streams.to_string()).unwrap();
-        Account::read(&[file.path().to_owned()]).unwrap()
+        Self::read(&[file.path().to_owned()]).unwrap()
     }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
 
     #[test]
     fn equal_streams_are_tried_once_and_copies_keep_their_upstreams() {
@@ -198,14 +232,14 @@ pub(super) mod tests {
         streams.push(json!({ "name": "SMALL", "subjects": ["small"], "max_msgs": 5 }));
         streams.push(json!({ "stream_name": "S400", "config": { "durable_name": "reader" } }));
         assert_eq!(
-            Vec::from_iter(account(&json!(streams)).distinct().names()),
+            Vec::from_iter(Account::sketch(&json!(streams)).distinct().names()),
             ["COPY", "S100", "S300", "S400", "SMALL"]
         );
     }
 
     #[test]
     fn a_crash_of_all_servers_is_tried_without_memory_streams() {
-        let account = account(&json!([
+        let account = Account::sketch(&json!([
             { "name": "CACHE", "storage": "memory", "num_replicas": 3 },
             { "name": "COPY", "mirror": { "name": "CACHE" } },
             { "name": "ORDERS" },

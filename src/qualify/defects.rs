@@ -1,4 +1,4 @@
-//! Finds the known defects that an upgrade brings to the streams of an account.
+//! Finds the known defects that an upgrade brings to the streams of an account, and those that it removes.
 
 use lifeboat_archive::model::upstreams;
 use semver::{Version, VersionReq};
@@ -15,20 +15,50 @@ struct List {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Entry {
+    /// A file in `scenarios/defects/`, or an issue such as `nats-server#7939`.
     page: String,
     text: String,
+    advice: String,
     from: Option<VersionReq>,
     servers: VersionReq,
+    fixed_in: Option<Version>,
     stream: Config,
     upstream: Option<Config>,
+    feature: Option<String>,
+    drill: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
 pub(crate) struct KnownDefect {
     pub(crate) text: String,
-    /// Its description in the repository of Lifeboat.
+    pub(crate) advice: String,
+    /// Its description in the repository of Lifeboat, or its issue.
     pub(crate) page: String,
     pub(crate) streams: Vec<String>,
+    /// The streams that those copy, if the defect needs that.
+    #[serde(skip)]
+    upstreams: Vec<String>,
+    pub(crate) fixed_in: Option<Version>,
+    /// What a client has to do for it.
+    pub(crate) feature: Option<String>,
+    /// The drill that shows it.
+    #[serde(skip)]
+    pub(super) drill: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Defects {
+    pub(crate) new: Vec<KnownDefect>,
+    pub(crate) fixed: Vec<KnownDefect>,
+}
+
+impl KnownDefect {
+    pub(super) fn concerns(&self, stream: &str) -> bool {
+        self.streams
+            .iter()
+            .chain(&self.upstreams)
+            .any(|name| name == stream)
+    }
 }
 
 fn entries() -> Vec<Entry> {
@@ -37,30 +67,60 @@ fn entries() -> Vec<Entry> {
         .defect
 }
 
-/// Leaves out the defects that the old version is known to have too.
-pub(crate) fn find_defects(account: &Account, old: &Version, new: &Version) -> Vec<KnownDefect> {
+/// Leaves out the defects that both versions have.
+pub(crate) fn find_defects(account: &Account, old: &Version, new: &Version) -> Defects {
     let is_new = |entry: &Entry| {
         entry.servers.matches(new)
             && !entry.servers.matches(old)
             && entry.from.as_ref().is_none_or(|from| from.matches(old))
     };
-    let defects = entries().into_iter().filter(is_new).map(|entry| {
-        let affected = account.streams.iter().filter(|(_, stream)| {
-            let mut copied = upstreams(&stream.config).filter_map(|name| account.streams.get(name));
-            has_values(&stream.config, &entry.stream)
-                && entry.upstream.as_ref().is_none_or(|values| {
-                    copied.any(|upstream| has_values(&upstream.config, values))
-                })
-        });
-        KnownDefect {
-            streams: affected.map(|(name, _)| name.clone()).collect(),
-            text: entry.text,
-            page: format!("scenarios/defects/{}", entry.page),
+    let is_fixed = |entry: &Entry| {
+        entry.servers.matches(old) && entry.fixed_in.as_ref().is_some_and(|fixed| fixed <= new)
+    };
+    let find = |applies: &dyn Fn(&Entry) -> bool| {
+        let entries = entries().into_iter().filter(applies);
+        entries
+            .filter_map(|entry| entry.apply_to(account))
+            .collect()
+    };
+    Defects {
+        new: find(&is_new),
+        fixed: find(&is_fixed),
+    }
+}
+
+impl Entry {
+    fn apply_to(self, account: &Account) -> Option<KnownDefect> {
+        let (mut streams, mut affected_upstreams) = (Vec::new(), Vec::new());
+        for (name, stream) in &account.streams {
+            let is_affected = |name: &&str| {
+                let wanted = account.streams.get(*name).zip(self.upstream.as_ref());
+                wanted.is_some_and(|(upstream, values)| has_values(&upstream.config, values))
+            };
+            let copied: Vec<_> = upstreams(&stream.config).filter(is_affected).collect();
+            if has_values(&stream.config, &self.stream)
+                && (self.upstream.is_none() || !copied.is_empty())
+            {
+                streams.push(name.clone());
+                affected_upstreams.extend(copied.into_iter().map(str::to_owned));
+            }
         }
-    });
-    defects
-        .filter(|defect| !defect.streams.is_empty())
-        .collect()
+        let is_issue = self.page.contains('#');
+        (!streams.is_empty()).then(|| KnownDefect {
+            text: self.text,
+            advice: self.advice,
+            page: if is_issue {
+                self.page
+            } else {
+                format!("scenarios/defects/{}", self.page)
+            },
+            streams,
+            upstreams: affected_upstreams,
+            fixed_in: self.fixed_in,
+            feature: self.feature,
+            drill: self.drill,
+        })
+    }
 }
 
 fn has_values(config: &Config, values: &Config) -> bool {
@@ -82,12 +142,11 @@ fn has_values(config: &Config, values: &Config) -> bool {
 mod tests {
     use serde_json::json;
 
-    use super::super::account::tests::account;
     use super::*;
 
     #[test]
     fn a_defect_needs_its_versions_and_its_streams() {
-        let account = account(&json!([
+        let account = Account::sketch(&json!([
             { "name": "EVENTS", "retention": "interest", "max_msgs_per_subject": -1 },
             { "name": "KEYS", "max_msgs_per_subject": 1, "num_replicas": 1 },
             { "name": "ORDERS", "num_replicas": 5 },
@@ -96,19 +155,22 @@ mod tests {
         ]));
         let affected = |old: &str| {
             let defects = find_defects(&account, &old.parse().unwrap(), &Version::new(2, 14, 6));
-            Vec::from_iter(defects.into_iter().flat_map(|defect| defect.streams))
+            Vec::from_iter(defects.new.into_iter().flat_map(|defect| defect.streams))
         };
         assert_eq!(affected("2.12.8"), ["OF_EVENTS", "KEYS", "ORDERS"]);
         assert_eq!(affected("2.14.5"), [""; 0]);
     }
 
     #[test]
-    fn each_defect_has_its_page() {
+    fn each_defect_has_its_page_and_a_known_feature() {
         for entry in entries() {
+            let feature = entry.feature.as_deref();
+            assert!(feature.is_none_or(|name| lifeboat_compare::Feature::named(name).is_some()));
             assert!(
-                std::path::Path::new("scenarios/defects")
-                    .join(&entry.page)
-                    .is_file(),
+                entry.page.starts_with("nats-server#")
+                    || std::path::Path::new("scenarios/defects")
+                        .join(&entry.page)
+                        .is_file(),
                 "{}",
                 entry.page
             );

@@ -33,10 +33,16 @@ pub(super) fn read_errors(artifacts: &Path) -> BTreeMap<String, String> {
         {
             errors
                 .entry(kind_of(text))
-                .or_insert_with(|| text.chars().take(MAX_LETTERS).collect());
+                .or_insert_with(|| without_json(text).chars().take(MAX_LETTERS).collect());
         }
     }
     errors
+}
+
+/// Servers append whole requests to some errors.
+fn without_json(text: &str) -> &str {
+    let words = text.split('{').next().unwrap_or(text);
+    words.trim_end_matches([' ', ':', '"'])
 }
 
 /// Leaves out addresses, numbers, ids, and names in quotes or capitals.

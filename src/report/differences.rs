@@ -165,7 +165,7 @@ pub(crate) fn json(comparison: &Comparison, sides: &[Side; 2], seed: u64) -> Val
     document
 }
 
-pub(super) fn title(difference: &Difference) -> String {
+fn title(difference: &Difference) -> String {
     let (operation, fact) = difference
         .mismatch
         .answer
@@ -185,7 +185,7 @@ pub(super) fn title(difference: &Difference) -> String {
     }
 }
 
-pub(super) fn operations(difference: &Difference) -> Vec<String> {
+fn operations(difference: &Difference) -> Vec<String> {
     let runs = difference
         .operations
         .chunk_by(PartialEq::eq)
@@ -196,7 +196,7 @@ pub(super) fn operations(difference: &Difference) -> Vec<String> {
     runs.collect()
 }
 
-pub(super) fn answers(difference: &Difference) -> [String; 2] {
+fn answers(difference: &Difference) -> [String; 2] {
     let mismatch = &difference.mismatch;
     [0, 1].map(|side| {
         let answer = match (mismatch.rank, &mismatch.values[side]) {
@@ -212,7 +212,7 @@ pub(super) fn answers(difference: &Difference) -> [String; 2] {
 }
 
 /// The command names the sides, because a file may not choose a binary.
-pub(super) fn replay_command(difference: &Difference, file: &Path) -> String {
+pub(crate) fn replay_command(difference: &Difference, file: &Path) -> String {
     let [left, right] = difference.sides.each_ref().map(|side| quote(&side.name));
     format!(
         "lifeboat servers compare --replay {} {left} {right}",

@@ -30,6 +30,8 @@ pub struct DrillProgress {
     live: Option<MultiProgress>,
     /// The number of drills that are running.
     running: Arc<AtomicUsize>,
+    /// Whether a drill prints lines that stay.
+    has_steps: bool,
 }
 
 /// The progress of one drill.
@@ -40,6 +42,7 @@ pub struct SingleDrillProgress {
     /// The lines of this drill, among those of all drills.
     live: Option<(MultiProgress, ProgressBar)>,
     running: Arc<AtomicUsize>,
+    has_steps: bool,
 }
 
 impl DrillProgress {
@@ -48,6 +51,20 @@ impl DrillProgress {
         Self {
             live: draw.then(MultiProgress::new),
             running: Arc::default(),
+            has_steps: true,
+        }
+    }
+
+    /// Without steps, a drill has only its live line, and the caller prints the results.
+    pub(crate) fn with_steps(self, has_steps: bool) -> Self {
+        Self { has_steps, ..self }
+    }
+
+    /// Prints a line that stays.
+    pub(crate) fn print(&self, text: &str) {
+        match &self.live {
+            Some(all) => all.suspend(|| status(text)),
+            None => status(text),
         }
     }
 
@@ -67,6 +84,7 @@ impl DrillProgress {
             status,
             live,
             running: Arc::clone(&self.running),
+            has_steps: self.has_steps,
         };
         // The fault. The other sentences tell what the result will show.
         let fault = about.split(". ").next().unwrap_or_default();
@@ -136,7 +154,7 @@ impl SingleDrillProgress {
 
     /// Prints a permanent line above the live lines.
     fn print_above(&self, text: &str) {
-        if let Some((all, _)) = &self.live {
+        if let Some((all, _)) = self.live.as_ref().filter(|_| self.has_steps) {
             // A closed terminal must not stop the drill.
             let _printed = all.println(printable(text));
         }
@@ -144,7 +162,7 @@ impl SingleDrillProgress {
 
     /// Prints a log line if there are no live lines.
     fn log(&self, text: &str) {
-        if self.live.is_none() {
+        if self.live.is_none() && self.has_steps {
             status(&format!("{} {}: {text}", clock(), self.name));
         }
     }

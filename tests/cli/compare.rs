@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
-use lifeboat_compare::{Regression, SavedDifference, Side, replay};
+use lifeboat_compare::{Difference, Improvement, Regression, SavedDifference, Side, replay};
 use lifeboat_harness::ServerRequest;
 use rustix::process::{Pid, Signal, kill_process};
 use semver::Version;
@@ -33,11 +33,7 @@ fn copy_sample(lifeboat: &Lifeboat) -> String {
 }
 
 /// Replays a saved difference, with 2.15.1 as the later release.
-async fn regression_in(
-    saved: &str,
-    versions: [&str; 2],
-    conditions: &[&str],
-) -> Option<Regression> {
+async fn judge(saved: &str, versions: [&str; 2], conditions: &[&str]) -> Difference {
     let fetch = |version: &str| {
         let request = ServerRequest {
             version: Some(version.parse().unwrap()),
@@ -48,11 +44,11 @@ async fn regression_in(
     let sides = versions.map(|version| Side::new(version, fetch(version), conditions).unwrap());
     let saved = SavedDifference::parse(saved).unwrap();
 
-    let comparison = replay(&sides, saved).await.unwrap();
-    let difference = &comparison.differences[0];
+    let mut difference = replay(&sides, saved).await.unwrap().differences.remove(0);
     assert!(difference.is_serious());
     let later = fetch("2.15.1");
-    difference.find_regression(Some(&later)).await.unwrap()
+    difference.find_wrong_side(Some(&later)).await.unwrap();
+    difference
 }
 
 #[test]
@@ -161,7 +157,7 @@ async fn a_later_release_tells_a_fix_from_a_regression(
     #[case] expected: Option<Regression>,
 ) {
     let sample = copy_sample(&Lifeboat::new());
-    assert_eq!(regression_in(&sample, versions, &[]).await, expected);
+    assert_eq!(judge(&sample, versions, &[]).await.regression, expected);
 }
 
 /// 2.11.1 loses the messages of a stream with `first_seq` when it restarts (nats-server#6753).
@@ -177,9 +173,12 @@ async fn an_answer_that_depends_on_a_restart_is_a_regression() {
             { "do": "read_all" },
         ],
     });
+    let downgrade = judge(&saved.to_string(), ["2.11.2", "2.11.1"], &["restart"]).await;
+    assert_eq!(downgrade.regression, Some(Regression::ContradictsItself));
+    let upgrade = judge(&saved.to_string(), ["2.11.1", "2.11.2"], &["restart"]).await;
     assert_eq!(
-        regression_in(&saved.to_string(), ["2.11.2", "2.11.1"], &["restart"]).await,
-        Some(Regression::ContradictsItself)
+        (upgrade.regression, upgrade.improvement),
+        (None, Some(Improvement::ContradictedItself))
     );
 }
 
@@ -196,7 +195,9 @@ async fn a_stream_that_stops_responding_is_a_regression() {
         ],
     });
     assert_eq!(
-        regression_in(&saved.to_string(), ["2.12.8", "2.15.1"], &["r3"]).await,
+        judge(&saved.to_string(), ["2.12.8", "2.15.1"], &["r3"])
+            .await
+            .regression,
         Some(Regression::StopsResponding)
     );
 }

@@ -2,10 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::support::Lifeboat;
+use crate::manual::pages::code_blocks;
+use crate::support::context::{TestContext, read_json};
+use crate::support::{Called, Lifeboat, root};
 
 /// One replica needs one server, and so no elections.
 const STREAMS: &str = r#"[
@@ -125,12 +128,84 @@ fn a_build_that_contradicts_itself_after_a_restart_is_rejected() {
     );
 
     let junit = fs::read_to_string(lifeboat.home.path().join("qualify/junit.xml")).unwrap();
-    let (_, repeat) = junit.rsplit_once("Repeat it: lifeboat ").unwrap();
-    let (repeat, _) = repeat.split_once('<').unwrap();
-    let arguments = shlex::split(&repeat.replace("&apos;", "'")).unwrap();
+    assert!(junit.contains(r#"<testcase name="answer 1">"#), "{junit}");
+    let repeat = answer["breaks"][0]["repeat"].as_str().unwrap();
     let _repeated = lifeboat
-        .call(&Vec::from_iter(arguments.iter().map(String::as_str)))
+        .call(&shlex::split(repeat).unwrap()[1..])
         .expect_code(10);
+}
+
+/// 2.15 limits a stream to 1,000 consumers, unless it states another limit.
+#[test]
+#[ignore = "slow"]
+fn consumers_that_the_new_version_refuses_are_rejected() {
+    let lifeboat = Lifeboat::new();
+    let mut definitions = Vec::new();
+    for (stream, limit) in [("DEVICES", -1), ("LIMITED", 2000)] {
+        definitions.push(
+            json!({ "name": stream, "subjects": [format!("{stream}.*")], "max_consumers": limit }),
+        );
+        definitions.extend((0..1050).map(|number| {
+            let (name, filter) = (format!("d{number}"), format!("{stream}.{number}"));
+            let config =
+                json!({ "durable_name": name, "ack_policy": "explicit", "filter_subject": filter });
+            json!({ "stream_name": stream, "config": config })
+        }));
+    }
+    let arguments = "qualify --from 2.14.6 --to 2.15.1 --definitions /dev/stdin --compare-for 0s";
+    let mut command = lifeboat.command(&arguments.split(' ').collect::<Vec<_>>());
+    let mut process = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    serde_json::to_writer(process.stdin.take().unwrap(), &definitions).unwrap();
+
+    let printed = Called::from(process.wait_with_output().unwrap())
+        .expect_code(10)
+        .stdout;
+    let readme = fs::read_to_string(root().join("README.md")).unwrap();
+    let shown = code_blocks(&readme).find(|block| block.starts_with("Do not upgrade"));
+    assert!(printed.starts_with(shown.unwrap()), "{printed}");
+
+    let answer = read_json(&lifeboat.home.path().join("qualify/qualification.json"));
+    let [refusal] = &answer["refused_definitions"].as_array().unwrap()[..] else {
+        panic!("{answer}");
+    };
+    assert_eq!(refusal["stream"], "DEVICES");
+    assert_eq!(refusal["consumers"].as_array().unwrap().len(), 50);
+    assert_eq!(answer["unknown"], json!([]));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn the_headers_of_live_messages_are_features() {
+    let server = TestContext::start_version(1, "2.15.1").await;
+    server
+        .create_stream("ORDERS", 1, &json!({ "max_msgs": 1000 }))
+        .await;
+    let mut headers = async_nats::HeaderMap::new();
+    headers.insert("Nats-Msg-Id", "first");
+    let published = server
+        .client
+        .request_with_headers("ORDERS.new", headers, "order".into());
+    published.await.unwrap();
+
+    let arguments = [
+        "qualify",
+        "--to",
+        "latest",
+        "--uses",
+        "nak",
+        "--compare-for",
+        "0s",
+        "--json",
+    ];
+    let answer = server.call(&arguments).expect_code(0).json();
+    assert_eq!(
+        answer["features"],
+        json!(["Nats-Msg-Id", "max_msgs", "nak"])
+    );
 }
 
 #[test]
@@ -156,6 +231,8 @@ fn a_matrix_runs_the_users_build() {
 #[test]
 fn a_wrong_argument_leaves_nothing() {
     let lifeboat = Lifeboat::new();
+    let zeros = fs::File::create(lifeboat.home.path().join("zeros")).unwrap();
+    zeros.set_len(1 << 30).unwrap();
     for (arguments, text) in [
         (&["--to", "2.15.1"][..], "pass --from"),
         (
@@ -168,6 +245,22 @@ fn a_wrong_argument_leaves_nothing() {
                 "absent",
             ],
             "absent",
+        ),
+        (&["--to", "2.15.1", "--uses", "nak,purg"], "`purge`"),
+        (
+            &["--from", "2.15.1", "--to", "latest", "--runs", "."],
+            "has no history.jsonl",
+        ),
+        (
+            &[
+                "--from",
+                "2.15.1",
+                "--to",
+                "latest",
+                "--definitions",
+                "zeros",
+            ],
+            "zeros: content: it begins with zeros",
         ),
     ] {
         let error = lifeboat

@@ -118,6 +118,17 @@ impl Answer {
 }
 
 impl Mismatch {
+    /// For the tests of reports.
+    pub fn new(rank: Rank, answer: &str, values: [Value; 2]) -> Self {
+        Self {
+            rank,
+            answer: answer.to_owned(),
+            values,
+            remarks: Default::default(),
+            place: 0,
+        }
+    }
+
     pub(crate) fn repeats(&self, other: &Self) -> bool {
         self.place == other.place && self.answer == other.answer && self.values == other.values
     }

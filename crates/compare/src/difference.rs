@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::answer::Mismatch;
 use crate::client::Request;
+use crate::features::Features;
 use crate::operation::{Kind, Operation, STREAM, TARGETS, is_header};
 use crate::side::Side;
 use crate::vocabulary::VOCABULARY;
@@ -27,6 +28,9 @@ pub struct Difference {
     pub changed_in: Option<Version>,
     /// Set if the second side is shown to be wrong.
     pub regression: Option<Regression>,
+    /// Set if the first side is shown to be wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub improvement: Option<Improvement>,
     /// What each operation has sent.
     #[serde(skip)]
     pub requests: Vec<Vec<Request>>,
@@ -44,6 +48,16 @@ pub enum Regression {
     RevertedIn(Version),
 }
 
+/// The evidence that a difference is a fix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Improvement {
+    /// The first side crashes, or no longer responds.
+    StoppedResponding,
+    /// As a single server without an interruption, the first side answers like the second one.
+    ContradictedItself,
+}
+
 /// The part of a file that a replay needs.
 #[derive(Debug, Deserialize)]
 pub struct SavedDifference {
@@ -55,6 +69,22 @@ pub struct SavedDifference {
 
 impl Difference {
     pub const FORMAT: u64 = 1;
+
+    /// Returns what a team has to use to meet it.
+    pub fn features(&self) -> Features {
+        Features::of_sequence(&self.operations)
+    }
+
+    /// Whether it was found with three replicas.
+    pub fn is_replicated(&self) -> bool {
+        self.sides[1].conditions.is_replicated
+    }
+
+    /// Whether the servers restart in its operations.
+    pub fn has_restart(&self) -> bool {
+        let mut operations = self.operations.iter();
+        operations.any(|operation| operation.kind == Kind::Interrupt)
+    }
 
     /// Returns JSON with one operation in each line, so that people can edit it.
     pub fn file(&self) -> String {

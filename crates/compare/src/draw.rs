@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use semver::Version;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use crate::features::is_set;
 use crate::operation::{CONSUMERS, COPY, Fields, Kind, Operation, is_header};
 use crate::vocabulary::{FieldRow, VOCABULARY};
 
@@ -272,14 +273,15 @@ impl Drawing<'_> {
 
 /// Returns a field of a user's configuration, if it is set and usable.
 fn setting<'a>(config: &'a Fields, field: &str) -> Option<&'a Value> {
-    let unset = [json!(null), json!(false), json!(0), json!(-1), json!("")];
     config
         .get(field)
-        .filter(|value| !unset.contains(value) && !UNUSABLE.contains(&field))
+        .filter(|value| is_set(value) && !UNUSABLE.contains(&field))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn operations(oldest: Version, templates: Vec<Template>) -> Vec<Operation> {

@@ -15,8 +15,10 @@ mod client;
 mod comparison;
 mod difference;
 mod draw;
+mod features;
 mod intended;
 mod leftovers;
+mod names;
 mod operation;
 mod pair;
 mod pattern;
@@ -34,13 +36,15 @@ mod witness;
 pub use answer::{Answer, Mismatch, Rank};
 pub use client::Request;
 pub use comparison::{Comparison, Step, Tally};
-pub use difference::{Difference, Regression, SavedDifference};
+pub use difference::{Difference, Improvement, Regression, SavedDifference};
 pub use draw::Template;
+pub use features::Features;
 pub use operation::Operation;
 pub use player::{Player, draw};
 pub use replay::replay;
 pub use search::Search;
 pub use side::{Conditions, Side};
+pub use vocabulary::Feature;
 
 /// Why a side could not be started or used. What a server responds is an answer, and never an error.
 pub type Error = Box<dyn std::error::Error + Send + Sync>;

@@ -193,6 +193,7 @@ impl Pair {
             is_cut_short: false,
             changed_in: None,
             regression: None,
+            improvement: None,
         }))
     }
 }

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::answer::{Mismatch, Rank};
+use crate::names::Names;
 use crate::operation::{Kind, Operation};
 use crate::vocabulary::VOCABULARY;
 
@@ -29,31 +30,7 @@ pub(crate) struct Pattern {
     ignores: Option<Names>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
-#[serde(from = "String")]
-struct Names(Vec<glob::Pattern>);
-
 pub(crate) type Ingredients = BTreeSet<String>;
-
-impl From<String> for Names {
-    fn from(text: String) -> Self {
-        Self(text.split(' ').flat_map(glob::Pattern::new).collect())
-    }
-}
-
-impl Names {
-    fn only(name: &str) -> Self {
-        Self(
-            glob::Pattern::new(&glob::Pattern::escape(name))
-                .into_iter()
-                .collect(),
-        )
-    }
-
-    fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|pattern| pattern.matches(name))
-    }
-}
 
 impl Pattern {
     /// Returns the pattern of a shrunk sequence.
@@ -130,7 +107,7 @@ pub(crate) fn ingredients(sequence: &[Operation]) -> Ingredients {
     names.collect()
 }
 
-fn name_of(kind: Kind, field: &str, value: &Value) -> String {
+pub(crate) fn name_of(kind: Kind, field: &str, value: &Value) -> String {
     match value.as_str().filter(|_| VOCABULARY.has_choices(field)) {
         Some(choice) => format!("{kind}.{field}={choice}"),
         None => format!("{kind}.{field}"),
@@ -142,13 +119,7 @@ mod tests {
     use super::*;
 
     fn mismatch(rank: Rank, answer: &str) -> Mismatch {
-        Mismatch {
-            rank,
-            answer: answer.to_owned(),
-            values: Default::default(),
-            remarks: Default::default(),
-            place: 0,
-        }
+        Mismatch::new(rank, answer, Default::default())
     }
 
     fn sequence(kind: Kind) -> [Operation; 3] {

@@ -11,6 +11,7 @@ use crate::answer::Mismatch;
 use crate::comparison::{Comparison, Tally};
 use crate::difference::Difference;
 use crate::draw::{Generator, Template};
+use crate::features::Features;
 use crate::intended::Intended;
 use crate::operation::Operation;
 use crate::pair::{LIKE_A_RESTART, Pair};
@@ -22,6 +23,8 @@ use crate::{Error, Result};
 
 /// How long a reduction may continue after the time limit.
 const OVERTIME: Duration = Duration::from_secs(20);
+/// The last part of the time, in which a search with a focus draws all features.
+const UNFOCUSED_PART: u32 = 4;
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 const CLAIM_RETRY: Duration = Duration::from_millis(50);
 /// A search ends with this many, so that its memory is bounded.
@@ -36,11 +39,15 @@ pub struct Search {
     pub workers: usize,
     /// Without templates, the configurations are drawn too.
     pub templates: Vec<Template>,
+    /// If this is set, most of the time goes to sequences without other features.
+    pub focus: Option<Features>,
 }
 
 /// What the workers share.
 struct Board {
     deadline: Instant,
+    focus: Option<Features>,
+    focus_ends: Instant,
     max_sequences: u64,
     state: Mutex<State>,
 }
@@ -69,8 +76,11 @@ impl Search {
         on_progress: impl Fn(Tally, usize),
         interruption: impl Future<Output = ()>,
     ) -> Result<Comparison> {
+        let deadline = Instant::now() + self.time_limit;
         let board = Arc::new(Board {
-            deadline: Instant::now() + self.time_limit,
+            deadline,
+            focus: self.focus,
+            focus_ends: deadline - self.time_limit / UNFOCUSED_PART,
             max_sequences: self.max_sequences,
             state: Mutex::new(State {
                 rng: Rng::with_seed(self.seed),
@@ -138,6 +148,11 @@ impl Worker {
     async fn work(mut self) -> Result<()> {
         while let Some(mut rng) = self.board.begin_sequence() {
             let mut sequence = self.generator.draw(rng.u64(..));
+            if let Some(features) = &self.board.focus
+                && Instant::now() < self.board.focus_ends
+            {
+                features.restrict(&mut sequence);
+            }
             avoid(&self.intended, &mut sequence, &mut rng);
             avoid(&self.board.patterns(), &mut sequence, &mut rng);
 

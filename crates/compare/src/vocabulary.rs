@@ -7,6 +7,7 @@ use semver::Version;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::names::Names;
 use crate::operation::{Fields, Kind};
 
 pub(crate) static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| {
@@ -19,6 +20,12 @@ pub(crate) struct Vocabulary {
     pub(crate) operations: Vec<OperationRow>,
     pub(crate) rare: Vec<String>,
     pub(crate) fields: Vec<FieldRow>,
+    pub(crate) features: Vec<Feature>,
+    #[cfg_attr(
+        not(test),
+        expect(dead_code, reason = "a test checks that it has all that is no feature")
+    )]
+    pub(crate) plain: Names,
     pools: BTreeMap<String, Vec<Value>>,
 }
 
@@ -44,6 +51,20 @@ pub(crate) struct FieldRow {
     pub(crate) overrides_templates: bool,
     pub(crate) feature: Option<String>,
     pub(crate) since: Option<Version>,
+}
+
+/// Something that a team may or may not use.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Feature {
+    pub name: String,
+    /// Completes "with …" and "you use …".
+    pub text: String,
+    /// What to search code for. Not set if the definition of a stream shows it.
+    pub look_for: Option<String>,
+    #[serde(default)]
+    pub(crate) of_buckets: bool,
+    pub(crate) is: Names,
 }
 
 impl FieldRow {

@@ -5,7 +5,7 @@ use semver::Version;
 
 use crate::Result;
 use crate::answer::{FAILED, Rank};
-use crate::difference::{Difference, Regression};
+use crate::difference::{Difference, Improvement, Regression};
 use crate::server::{Pace, Server};
 use crate::side::{Conditions, Side};
 
@@ -27,36 +27,45 @@ impl Difference {
         Ok(releases.first().map(|release| release.version.clone()))
     }
 
-    /// Whether it loses, adds or changes messages, or takes the second side down. Other errors and counters don't.
+    /// Whether it loses, adds or changes messages, or takes a side down. Other errors and counters don't.
     pub fn is_serious(&self) -> bool {
-        self.mismatch.rank == Rank::Messages || self.mismatch.values[1] == FAILED
+        self.mismatch.rank == Rank::Messages || self.mismatch.values.contains(&FAILED.into())
     }
 
-    /// Looks for evidence that the second side is wrong. Both sides have the same conditions.
+    /// Looks for evidence that one side is wrong. Both sides have the same conditions.
     ///
-    /// Suppose that 2.12.6 finds a message after a restart, and 2.12.7 does not. That is no intended change if 2.12.7
-    /// finds the message without the restart, or if a `later` release finds it again.
-    pub async fn find_regression(
-        &self,
-        later: Option<&ServerBinary>,
-    ) -> Result<Option<Regression>> {
+    /// Suppose that 2.12.6 finds a message after a restart, and 2.12.7 does not. That is a regression if 2.12.7 finds the
+    /// message without the restart, or if a `later` release finds it again. It is a fix if 2.12.6 finds it only after a restart.
+    pub async fn find_wrong_side(&mut self, later: Option<&ServerBinary>) -> Result<()> {
         if self.mismatch.values[1] == FAILED {
-            return Ok(Some(Regression::StopsResponding));
+            self.regression = Some(Regression::StopsResponding);
+        } else if self.mismatch.values[0] == FAILED {
+            self.improvement = Some(Improvement::StoppedResponding);
+        } else if self.contradicts_itself(1).await? {
+            self.regression = Some(Regression::ContradictsItself);
+        } else if self.contradicts_itself(0).await? {
+            self.improvement = Some(Improvement::ContradictedItself);
+        } else if let Some(later) = later
+            && self.is_gone_in(later).await?
+        {
+            self.regression = Some(Regression::RevertedIn(later.version.clone()));
         }
+        Ok(())
+    }
 
+    /// Whether a release answers like the first side.
+    pub async fn is_gone_in(&self, release: &ServerBinary) -> Result<bool> {
+        self.answers_like(&self.side_with(release), 0).await
+    }
+
+    /// Whether the side with this index answers like the other one if it is a single server without an interruption.
+    async fn contradicts_itself(&self, index: usize) -> Result<bool> {
+        let side = &self.sides[index];
         let plain = Side {
             conditions: Conditions::default(),
-            ..self.sides[1].clone()
+            ..side.clone()
         };
-        if plain.conditions != self.sides[1].conditions && self.answers_like(&plain, 0).await? {
-            return Ok(Some(Regression::ContradictsItself));
-        }
-
-        let Some(later) = later else {
-            return Ok(None);
-        };
-        let is_reverted = self.answers_like(&self.side_with(later), 0).await?;
-        Ok(is_reverted.then(|| Regression::RevertedIn(later.version.clone())))
+        Ok(plain.conditions != side.conditions && self.answers_like(&plain, 1 - index).await?)
     }
 
     fn side_with(&self, release: &ServerBinary) -> Side {

@@ -95,6 +95,7 @@ fn plan_search(options: &Compare, sides: &[Side; 2], seed: u64) -> Search {
         max_sequences: options.sequences.unwrap_or(u64::MAX),
         workers: options.jobs.map_or_else(default_workers, usize::from),
         templates: Vec::new(),
+        focus: None,
     }
 }
 

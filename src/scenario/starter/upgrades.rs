@@ -43,6 +43,11 @@ impl Stage {
         }
     }
 
+    /// Whether it returns to the old version.
+    pub(crate) fn is_way_back(self) -> bool {
+        matches!(self, Self::WayBack | Self::NewBackup)
+    }
+
     pub(crate) fn about(self) -> &'static str {
         match self {
             Self::MixedVersions => {

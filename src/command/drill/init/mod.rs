@@ -86,7 +86,7 @@ pub(crate) async fn run(mut options: DrillInit) -> Outcome {
     directory.keep();
     ui::print(&lines.join("\n"))?;
     ui::status(&format!(
-        "\nRun them, then replace the scripts with your own:\n  lifeboat {command}"
+        "\nRun them, then replace the scripts with your own:\n  lifeboat {command}\nBefore an upgrade of nats-server, run `lifeboat qualify`."
     ));
     Ok(report_missing(&missing))
 }

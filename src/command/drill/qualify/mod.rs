@@ -1,17 +1,17 @@
 //! `qualify`: runs the drills of an upgrade and their controls, and writes the reports.
 
 mod answers;
+mod definitions;
+mod drills;
 mod plan;
 mod sides;
+mod usage;
 
 use std::path::Path;
 
-use futures_util::future::{try_join, try_join_all};
 use lifeboat_archive::model::count;
-use lifeboat_harness::Runtime;
 
 use super::init::files::NewDirectory;
-use super::scenarios::Runner;
 use crate::cli::Qualify;
 use crate::command::paths::save_pipes;
 use crate::command::report_files::write_atomically;
@@ -19,58 +19,23 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::html_report::qualification_html;
 use crate::model::TestResult;
-use crate::qualify::{Qualification, Run, StageReport, StageRuns, find_defects};
+use crate::qualify::{Qualification, find_defects, judge_stages};
 use crate::report::qualification as report;
-use crate::scheduler::ResourcePool;
-use crate::ui::{self, DrillProgress};
-use answers::compare_answers;
-use plan::{Plan, PlannedDrill, PlannedStage};
-
-/// How often a drill that does not pass runs on each side.
-const ROUNDS: usize = 3;
+use crate::ui;
+use plan::Plan;
 
 pub(crate) async fn run(mut options: Qualify) -> Outcome {
     let directory = NewDirectory::create(&options.out, "name a new directory with --out")?;
     save_pipes(&mut options.definitions, &options.out)?;
-    let mut plan = Plan::write(&options).await?;
+    let plan = Plan::write(&options).await?;
     directory.keep();
     announce(&plan);
 
-    let runner = Runner {
-        runtime: Runtime::Process,
-        artifacts: options.out.join("runs"),
-        seed: None,
-        offline: options.offline,
-        pool: ResourcePool::for_jobs(options.jobs.map(usize::from)),
-        progress: DrillProgress::new(ui::can_draw(options.no_progress)),
-    };
-    let stages = try_join_all(plan.stages.iter().map(|stage| run_stage(&runner, stage))).await?;
-
-    // The comparison takes all cores, and would cause elections in the drills.
-    let mut answers = None;
-    if !options.compare_for.is_zero() {
-        match compare_answers(&plan, &options).await {
-            Ok(comparison) => answers = Some(comparison),
-            Err(error) => plan
-                .notes
-                .push(format!("the comparison of answers: {error}")),
-        }
-    }
-
-    let (old, new) = (&plan.sides.old.version, &plan.sides.new.version);
-    let qualification = Qualification {
-        from: old.to_string(),
-        to: new.to_string(),
-        stages,
-        known_defects: find_defects(&plan.account, old, new),
-        answers,
-        notes: plan.notes,
-        directory: options.out.clone(),
-    };
-
-    ui::print(&match options.json {
-        true => format!("{:#}", report::json(&qualification)),
-        false => ui::wrap_indented(&report::text(&qualification)),
+    let qualification = Box::pin(qualify(&plan, &options)).await?;
+    ui::print(&if options.json {
+        format!("{:#}", report::json(&qualification))
+    } else {
+        ui::wrap_report(&report::text(&qualification))
     })?;
     write_reports(&qualification, &options.out)?;
     Ok(match qualification.result() {
@@ -78,6 +43,47 @@ pub(crate) async fn run(mut options: Qualify) -> Outcome {
         TestResult::Fail => Exit::Failed,
         TestResult::Inconclusive => Exit::Inconclusive,
     })
+}
+
+async fn qualify(plan: &Plan, options: &Qualify) -> Result<Qualification, Failure> {
+    let (old, new) = (&plan.sides.old.version, &plan.sides.new.version);
+    let defects = find_defects(&plan.account, old, new);
+    let mut qualification = Qualification {
+        from: old.to_string(),
+        to: new.to_string(),
+        features: plan.usage.all(),
+        known_defects: defects.new,
+        fixed_defects: defects.fixed,
+        requires_way_back: options.require_way_back,
+        notes: plan.notes.clone(),
+        directory: options.out.clone(),
+        ..Qualification::default()
+    };
+    let notes = &mut qualification.notes;
+
+    match definitions::find_refusals(plan, options).await {
+        Ok(refusals) => qualification.refused_definitions = refusals,
+        Err(error) => notes.push(format!(
+            "whether {new} creates all your definitions: {error}"
+        )),
+    }
+    qualification.stages = judge_stages(&drills::run_drills(plan, options).await?);
+    // The comparison takes all cores, and would cause elections in the drills.
+    if !options.compare_for.is_zero() {
+        match answers::compare_answers(plan, options).await {
+            Ok(answers) => {
+                let stop = answers.comparison.stopped_by.iter();
+                notes.extend(
+                    stop.map(|error| format!("the rest of the comparison of answers: {error}")),
+                );
+                qualification.answers = Some(answers.comparison);
+                qualification.changes = answers.changes;
+            }
+            Err(error) => notes.push(format!("the comparison of answers: {error}")),
+        }
+    }
+    qualification.narrow_changes(&plan.usage);
+    Ok(qualification)
 }
 
 fn announce(plan: &Plan) {
@@ -92,39 +98,10 @@ fn announce(plan: &Plan) {
     }
 }
 
-/// The control runs only if there is something to compare.
-async fn run_stage(runner: &Runner, planned: &PlannedStage) -> Result<StageReport, Failure> {
-    let first = run_drill(runner, &planned.upgraded).await?;
-    let (repeats, controls) = match first.result {
-        TestResult::Pass => (0, usize::from(!first.log_errors.is_empty())),
-        TestResult::Fail | TestResult::Inconclusive => (ROUNDS - 1, ROUNDS),
-    };
-    let rounds = |drill, count| try_join_all((0..count).map(move |_| run_drill(runner, drill)));
-    let (mut upgraded, control) = try_join(
-        rounds(&planned.upgraded, repeats),
-        rounds(&planned.control, controls),
-    )
-    .await?;
-    upgraded.insert(0, first);
-    Ok(StageRuns { upgraded, control }.report(planned.stage, planned.upgraded.command()))
-}
-
-async fn run_drill(runner: &Runner, drill: &PlannedDrill) -> Result<Run, Failure> {
-    let name = drill
-        .source
-        .path
-        .file_stem()
-        .unwrap_or_default()
-        .to_string_lossy();
-    Ok(Run::read(
-        runner.run(&drill.source, &drill.server, &name).await?,
-    ))
-}
-
 fn write_reports(qualification: &Qualification, directory: &Path) -> Result<(), Failure> {
     let files = [
         ("report.md", report::markdown(qualification)),
-        ("report.html", qualification_html(qualification)),
+        (report::HTML_FILE, qualification_html(qualification)),
         ("junit.xml", report::junit(qualification)?),
         (
             "qualification.json",
@@ -134,9 +111,5 @@ fn write_reports(qualification: &Qualification, directory: &Path) -> Result<(), 
     for (name, text) in files {
         write_atomically(&directory.join(name), &text)?;
     }
-    ui::status(&format!(
-        "drills, runs and reports: {}",
-        directory.display()
-    ));
     Ok(())
 }

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use lifeboat_archive::model::{NameFilter, count};
+use lifeboat_engine::jetstream::Connection;
 use lifeboat_harness::ServerBinary;
 
 use super::super::init::files::STREAMS;
 use super::super::init::{check_server_config, save_definitions};
 use super::sides::{Side, Sides};
+use super::usage::find_usage;
 use crate::cli::Qualify;
 use crate::command::paths::relative;
 use crate::command::report_files::write_atomically;
@@ -16,12 +18,13 @@ use crate::command::{Failure, connect};
 use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::model::quote_path;
-use crate::qualify::Account;
+use crate::qualify::{Account, Usage};
 use crate::scenario::{Source, Stage, StarterAccess, StoreLimits, System, stage_file};
 
 pub(super) struct Plan {
     pub(super) sides: Sides,
     pub(super) account: Account,
+    pub(super) usage: Usage,
     pub(super) stages: Vec<PlannedStage>,
     /// What is not tried.
     pub(super) notes: Vec<String>,
@@ -30,7 +33,10 @@ pub(super) struct Plan {
 pub(super) struct PlannedStage {
     pub(super) stage: Stage,
     pub(super) upgraded: PlannedDrill,
+    /// On the old version alone.
     pub(super) control: PlannedDrill,
+    /// On the new version alone.
+    pub(super) afterwards: PlannedDrill,
 }
 
 pub(super) struct PlannedDrill {
@@ -49,18 +55,14 @@ impl Plan {
         let Input {
             paths,
             from,
+            connection,
             mut notes,
         } = Input::read(options).await?;
         let account = Account::read(&paths).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let usage = find_usage(&account, connection.as_ref(), options, &mut notes).await?;
         let writer = Writer::new(options, &from).await?;
 
-        let distinct = account.clone().distinct();
-        if let equal @ 1.. = account.names().len() - distinct.names().len() {
-            notes.push(format!(
-                "{} with the same settings as a tried one",
-                count(equal as u64, "stream")
-            ));
-        }
+        let distinct = choose_examples(&account, &mut notes);
         let mut stages = Vec::new();
         let mut cleared = BTreeMap::<String, Vec<&str>>::new();
         for stage in Stage::ALL {
@@ -91,16 +93,38 @@ impl Plan {
         Ok(Self {
             sides: writer.sides,
             account,
+            usage,
             stages,
             notes,
         })
     }
 }
 
+/// Returns the streams and consumers for the drills, and notes how many others are like them.
+fn choose_examples(account: &Account, notes: &mut Vec<String>) -> Account {
+    let distinct = account.clone().distinct();
+    let examples = distinct.clone().with_few_consumers();
+    let others = [
+        (account.names().len() - distinct.names().len(), "stream"),
+        (
+            distinct.count_consumers() - examples.count_consumers(),
+            "consumer",
+        ),
+    ];
+    for (number, noun) in others.into_iter().filter(|(number, _)| *number > 0) {
+        notes.push(format!(
+            "{} with the same settings as a tried one",
+            count(number as u64, noun)
+        ));
+    }
+    examples
+}
+
 /// The definitions and the old server, from the options or from a live system.
 struct Input {
     paths: Vec<PathBuf>,
     from: String,
+    connection: Option<Connection>,
     notes: Vec<String>,
 }
 
@@ -112,13 +136,14 @@ impl Input {
             Vec::new(),
         );
         let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
+        let mut live = None;
         if names_system && (paths.is_empty() || from.is_none()) {
-            let connection = connect::open(&options.connect).await?;
+            let connection = live.insert(connect::open(&options.connect).await?);
             from = from.or(connection
                 .server_version()
                 .map(|version| version.to_string()));
             if paths.is_empty() {
-                notes = save_definitions(&connection, &options.out, NameFilter::default()).await?;
+                notes = save_definitions(connection, &options.out, NameFilter::default()).await?;
                 paths.push(options.out.join(STREAMS));
             }
         } else if paths.is_empty() {
@@ -135,7 +160,12 @@ impl Input {
                 "the version that you run is unknown; pass --from, or --context",
             )
         })?;
-        Ok(Self { paths, from, notes })
+        Ok(Self {
+            paths,
+            from,
+            connection: live,
+            notes,
+        })
     }
 }
 
@@ -171,9 +201,12 @@ impl<'a> Writer<'a> {
             &self.options.out.join(definitions_of(stage)),
             &account.definitions(),
         )?;
-        let upgraded = self.write_drill(stage, &self.sides.new, "")?;
-        let control = self.write_drill(stage, &self.sides.old, "control-")?;
-        let Some((upgraded, control)) = upgraded.zip(control) else {
+        let Sides { old, new } = &self.sides;
+        let (Some(upgraded), Some(control), Some(afterwards)) = (
+            self.write_drill(stage, old, new, "")?,
+            self.write_drill(stage, old, old, "control-")?,
+            self.write_drill(stage, new, new, "afterwards-")?,
+        ) else {
             return Ok(None);
         };
         check_configs(
@@ -186,12 +219,14 @@ impl<'a> Writer<'a> {
             stage,
             upgraded,
             control,
+            afterwards,
         }))
     }
 
     fn write_drill(
         &self,
         stage: Stage,
+        start: &Side,
         target: &Side,
         prefix: &str,
     ) -> Result<Option<PlannedDrill>, Failure> {
@@ -214,7 +249,7 @@ impl<'a> Writer<'a> {
             store_limits: self.store_limits,
             builds: self.sides.builds(out)?,
             version: target.version.clone(),
-            upgrade: (self.sides.old.version.clone(), target.version.clone()),
+            upgrade: (start.version.clone(), target.version.clone()),
         };
         let Some(file) = stage_file(stage, &system, out)? else {
             return Ok(None);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lifeboat_harness::{ServerBinary, copy_server_of_image};
+use lifeboat_harness::{KNOWN_VERSIONS, ServerBinary, copy_server_of_image};
 use semver::{BuildMetadata, Version};
 
 use super::super::scenarios::find_binary;
@@ -65,6 +65,11 @@ impl Sides {
 
 impl Side {
     async fn find(name: &str, label: &str, options: &Qualify) -> Result<Self, Failure> {
+        let newest = KNOWN_VERSIONS
+            .last()
+            .filter(|_| name == "latest")
+            .map(Version::to_string);
+        let name = newest.as_deref().unwrap_or(name);
         let mut request = ServerArgs::named(name, options.offline)?;
         if name.contains(':') && !Path::new(name).is_file() {
             if !cfg!(target_os = "linux") {

@@ -1,0 +1,45 @@
+//! All that a qualification has found out.
+
+use std::path::PathBuf;
+
+use lifeboat_compare::{Comparison, Features};
+use serde::Serialize;
+
+use super::change::Change;
+use super::defects::KnownDefect;
+use super::stage::StageReport;
+
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Qualification {
+    pub(crate) from: String,
+    pub(crate) to: String,
+    /// What the team is known to use.
+    pub(crate) features: Features,
+    pub(crate) stages: Vec<StageReport>,
+    pub(crate) refused_definitions: Vec<Refusal>,
+    /// Those that only the new version has.
+    pub(crate) known_defects: Vec<KnownDefect>,
+    /// Those that only the old version has.
+    pub(crate) fixed_defects: Vec<KnownDefect>,
+    pub(crate) answers: Option<Comparison>,
+    /// One for each difference of the `answers`.
+    #[serde(skip)]
+    pub(crate) changes: Vec<Change>,
+    pub(crate) requires_way_back: bool,
+    /// What was not tried.
+    pub(crate) notes: Vec<String>,
+    /// Where the drills, runs and differences are.
+    #[serde(skip)]
+    pub(crate) directory: PathBuf,
+}
+
+/// A stream, or consumers of it, that only the old version creates.
+#[derive(Debug, Serialize)]
+pub(crate) struct Refusal {
+    pub(crate) stream: String,
+    /// Empty if the stream itself is refused.
+    pub(crate) consumers: Vec<String>,
+    pub(crate) error_code: u32,
+    /// The words of the server.
+    pub(crate) reason: String,
+}

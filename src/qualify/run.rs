@@ -1,0 +1,101 @@
+//! What a qualification needs of the run of a drill.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use super::log_errors::read_errors;
+use crate::checker::{self, Finding, FindingKind};
+use crate::model::TestResult;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Run {
+    pub(crate) result: TestResult,
+    pub(super) symptoms: BTreeSet<Symptom>,
+    /// The streams of the parts that have failed.
+    pub(crate) streams: BTreeSet<String>,
+    pub(super) findings: Vec<Finding>,
+    pub(super) log_errors: BTreeMap<String, String>,
+    pub(super) artifacts: PathBuf,
+}
+
+/// An old failure of one stream must hide neither another kind of failure, nor the same failure of another stream.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Symptom {
+    Kind(FindingKind),
+    /// A stream or consumer that has failed.
+    Part(String),
+}
+
+impl Run {
+    pub(crate) fn read(
+        checker::Run { record, details }: checker::Run,
+        streams: &BTreeSet<String>,
+    ) -> Self {
+        let coverage = details.coverage.into_iter();
+        let failed = coverage.filter(|part| part.result == TestResult::Fail);
+        let parts: Vec<_> = failed.map(|part| part.name).collect();
+        let words = parts.iter().flat_map(|part| part.split(' '));
+        let streams = words
+            .filter_map(|word| streams.get(word))
+            .cloned()
+            .collect();
+        let kinds = record.failed_by().into_iter().map(Symptom::Kind);
+        Self {
+            result: record.result(),
+            symptoms: kinds.chain(parts.into_iter().map(Symptom::Part)).collect(),
+            streams,
+            findings: record.report.findings,
+            log_errors: read_errors(&record.artifacts),
+            artifacts: record.artifacts,
+        }
+    }
+
+    /// Whether all steps and checks have run.
+    pub(super) fn is_complete(&self) -> bool {
+        let ends_early = |finding: &Finding| {
+            matches!(finding.kind, FindingKind::StepFailed | FindingKind::NotRun)
+        };
+        self.result != TestResult::Inconclusive && !self.findings.iter().any(ends_early)
+    }
+
+    /// `.` passes, `?` is inconclusive, `!` has a failed step, and a letter has lost messages of that stream.
+    #[cfg(test)]
+    pub(crate) fn sketch(outcome: char) -> Self {
+        let (result, kind, text) = match outcome {
+            '.' => (TestResult::Pass, FindingKind::OutOfScope, String::new()),
+            '?' => (
+                TestResult::Inconclusive,
+                FindingKind::NotRun,
+                String::from("step 2 did not run: n1 did not start"),
+            ),
+            '!' => (
+                TestResult::Fail,
+                FindingKind::StepFailed,
+                String::from("step 4 failed: no leader after 60 s"),
+            ),
+            _ => (
+                TestResult::Fail,
+                FindingKind::LostSuffix,
+                format!("stream {outcome}: no replica stores 12 acknowledged messages"),
+            ),
+        };
+        let streams: BTreeSet<_> = outcome
+            .is_alphabetic()
+            .then(|| outcome.to_string())
+            .into_iter()
+            .collect();
+        let symptoms = streams
+            .iter()
+            .cloned()
+            .map(Symptom::Part)
+            .chain([Symptom::Kind(kind)]);
+        Self {
+            result,
+            symptoms: symptoms.filter(|_| result == TestResult::Fail).collect(),
+            streams,
+            findings: vec![Finding { kind, result, text }],
+            log_errors: BTreeMap::new(),
+            artifacts: PathBuf::from("qualify/runs/RUN"),
+        }
+    }
+}

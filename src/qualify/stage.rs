@@ -1,0 +1,249 @@
+//! Compares the runs of a drill with those of its control, which stays on the old version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use super::run::{Run, Symptom};
+use crate::checker::FindingKind;
+use crate::model::TestResult;
+use crate::scenario::Stage;
+
+#[derive(Debug)]
+pub(crate) struct StageRuns {
+    pub(crate) stage: Stage,
+    pub(crate) upgraded: Vec<Run>,
+    pub(crate) control: Vec<Run>,
+    /// On the new version alone. They show whether it has a failure of the control too.
+    pub(crate) afterwards: Vec<Run>,
+    /// The command that runs the drill again.
+    pub(crate) repeat: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum StageVerdict {
+    Pass,
+    OldProblem,
+    Unknown,
+    NewProblem,
+}
+
+/// Why a verdict is unknown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    /// It can be a rare failure that the old version has too.
+    SingleFailure,
+    UnfinishedRuns,
+    UnfinishedControl,
+}
+
+/// The run that shows a problem best.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Example {
+    pub(crate) findings: Vec<String>,
+    pub(crate) streams: BTreeSet<String>,
+    pub(crate) artifacts: Option<PathBuf>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct StageReport {
+    #[serde(skip)]
+    pub(crate) stage: Stage,
+    pub(crate) name: &'static str,
+    pub(crate) about: &'static str,
+    pub(crate) verdict: StageVerdict,
+    #[serde(skip)]
+    pub(crate) doubt: Option<Doubt>,
+    pub(crate) upgraded: Vec<TestResult>,
+    pub(crate) control: Vec<TestResult>,
+    pub(crate) afterwards: Vec<TestResult>,
+    #[serde(flatten)]
+    pub(crate) example: Example,
+    /// Set if a control has failed.
+    pub(crate) old_failure: Option<Example>,
+    pub(crate) new_log_errors: Vec<String>,
+    pub(crate) repeat: String,
+}
+
+/// Each drill begins on the old version. So a loss that the control of one drill shows is no new problem in another.
+pub(crate) fn judge_stages(stages: &[StageRuns]) -> Vec<StageReport> {
+    let controls: Vec<_> = stages.iter().flat_map(|runs| &runs.control).collect();
+    let judge = |runs| Judge::new(runs, &controls).report();
+    stages.iter().map(judge).collect()
+}
+
+struct Judge<'a> {
+    runs: &'a StageRuns,
+    old_symptoms: BTreeSet<&'a Symptom>,
+    old_log_errors: BTreeSet<&'a String>,
+}
+
+impl<'a> Judge<'a> {
+    fn new(runs: &'a StageRuns, all_controls: &[&'a Run]) -> Self {
+        let complete = all_controls.iter().copied().filter(|run| run.is_complete());
+        Self {
+            runs,
+            old_symptoms: complete
+                .chain(&runs.control)
+                .flat_map(|run| &run.symptoms)
+                .collect(),
+            old_log_errors: all_controls
+                .iter()
+                .flat_map(|run| run.log_errors.keys())
+                .collect(),
+        }
+    }
+
+    fn new_symptoms(&self, run: &'a Run) -> impl Iterator<Item = &'a Symptom> {
+        let symptoms = run.symptoms.iter();
+        symptoms.filter(|symptom| !self.old_symptoms.contains(symptom))
+    }
+
+    fn verdict(&self) -> Result<StageVerdict, Doubt> {
+        let StageRuns {
+            upgraded, control, ..
+        } = self.runs;
+        let new: Vec<_> = upgraded
+            .iter()
+            .flat_map(|run| self.new_symptoms(run))
+            .collect();
+        let is_repeated = new.iter().collect::<BTreeSet<_>>().len() < new.len();
+        let complete = upgraded.iter().filter(|run| run.is_complete()).count();
+
+        if is_repeated && control.iter().any(Run::is_complete) {
+            Ok(StageVerdict::NewProblem)
+        } else if is_repeated {
+            Err(Doubt::UnfinishedControl)
+        } else if !new.is_empty() {
+            Err(Doubt::SingleFailure)
+        } else if complete * 2 <= upgraded.len() {
+            Err(Doubt::UnfinishedRuns)
+        } else if upgraded.iter().any(|run| run.result == TestResult::Fail) {
+            Ok(StageVerdict::OldProblem)
+        } else {
+            Ok(StageVerdict::Pass)
+        }
+    }
+
+    /// A panic and the new kinds of findings come first.
+    fn describe(&self, run: &Run) -> Example {
+        let mut findings: Vec<_> = run.findings.iter().collect();
+        findings.retain(|finding| finding.result != TestResult::Pass);
+        findings.sort_by_key(|finding| {
+            let is_old = self.old_symptoms.contains(&Symptom::Kind(finding.kind));
+            let is_doubt = finding.result != TestResult::Fail;
+            (
+                is_doubt,
+                is_old,
+                finding.kind != FindingKind::ServerPanicked,
+            )
+        });
+        Example {
+            findings: findings
+                .into_iter()
+                .map(|finding| finding.text.clone())
+                .collect(),
+            streams: run.streams.clone(),
+            artifacts: Some(run.artifacts.clone()),
+        }
+    }
+
+    fn new_log_errors(&self) -> Vec<String> {
+        let runs = self.runs.upgraded.iter();
+        let mut errors: BTreeMap<_, _> = runs.flat_map(|run| &run.log_errors).collect();
+        errors.retain(|kind, _| !self.old_log_errors.contains(kind));
+        errors.into_values().cloned().collect()
+    }
+
+    fn report(&self) -> StageReport {
+        let runs = self.runs;
+        let example = runs.upgraded.iter().max_by_key(|run| {
+            let new_symptoms = self.new_symptoms(run).count();
+            (new_symptoms, run.symptoms.len(), !run.is_complete())
+        });
+        let old_failure = runs
+            .control
+            .iter()
+            .find(|run| run.result == TestResult::Fail);
+        let results = |runs: &[Run]| runs.iter().map(|run| run.result).collect();
+        let verdict = self.verdict();
+        StageReport {
+            stage: runs.stage,
+            name: runs.stage.name(),
+            about: runs.stage.about(),
+            verdict: verdict.unwrap_or(StageVerdict::Unknown),
+            doubt: verdict.err(),
+            upgraded: results(&runs.upgraded),
+            control: results(&runs.control),
+            afterwards: results(&runs.afterwards),
+            example: example.map(|run| self.describe(run)).unwrap_or_default(),
+            old_failure: old_failure.map(|run| self.describe(run)),
+            new_log_errors: self.new_log_errors(),
+            repeat: runs.repeat.clone(),
+        }
+    }
+}
+
+#[cfg(test)]
+impl StageRuns {
+    /// The text has the runs with the upgrade, the controls and the runs afterwards, such as `A.. AA. ...`.
+    pub(crate) fn sketch(stage: Stage, text: &str) -> Self {
+        let mut groups = text.split(' ');
+        let mut runs = || {
+            groups
+                .next()
+                .unwrap_or_default()
+                .chars()
+                .map(Run::sketch)
+                .collect()
+        };
+        Self {
+            stage,
+            upgraded: runs(),
+            control: runs(),
+            afterwards: runs(),
+            repeat: format!("lifeboat drill run qualify/{}.toml", stage.name()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[rstest::rstest]
+    #[case(".", StageVerdict::Pass)]
+    #[case("?.. ...", StageVerdict::Pass)]
+    #[case("A.B ...", StageVerdict::NewProblem)]
+    #[case("BBB AAA", StageVerdict::NewProblem)]
+    #[case("AAA A..", StageVerdict::OldProblem)]
+    #[case("A.. ...", StageVerdict::Unknown)]
+    #[case("AAA ???", StageVerdict::Unknown)]
+    #[case("!!! !!!", StageVerdict::Unknown)]
+    #[case("??. ...", StageVerdict::Unknown)]
+    fn a_new_problem_needs_two_runs_and_a_control(
+        #[case] runs: &str,
+        #[case] verdict: StageVerdict,
+    ) {
+        let runs = StageRuns::sketch(Stage::DaysAfter, runs);
+        assert_eq!(judge_stages(&[runs])[0].verdict, verdict);
+    }
+
+    #[rstest::rstest]
+    #[case("AA. ...", ". A..", StageVerdict::OldProblem)]
+    #[case("BB. ...", ". A..", StageVerdict::NewProblem)]
+    #[case("!!. ...", ". !..", StageVerdict::NewProblem)]
+    fn only_the_same_loss_in_another_control_is_an_excuse(
+        #[case] runs: &str,
+        #[case] other: &str,
+        #[case] verdict: StageVerdict,
+    ) {
+        let stages = [
+            StageRuns::sketch(Stage::DaysAfter, runs),
+            StageRuns::sketch(Stage::NodeAway, other),
+        ];
+        assert_eq!(judge_stages(&stages)[0].verdict, verdict);
+    }
+}
