@@ -95,7 +95,7 @@ impl Counter<'_> {
             republication: None,
             work_directory: &work_directory.map_or_else(lasting_directory, Path::to_owned),
         };
-        self.count(request).await
+        self.count(request).await.with_unknown_gap()
     }
 
     pub(super) async fn count_republication(

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lifeboat_archive::model::{count, list_names};
-use lifeboat_drill::summary::fold;
+use lifeboat_drill::summary::fold_equal;
 use lifeboat_engine::audit::{Severity, SystemAudit, Unchecked};
 use lifeboat_engine::system::Quorum;
 
@@ -83,19 +83,14 @@ fn list_places(rows: &[&Row<'_>]) -> String {
     list_names(places.collect::<BTreeSet<_>>())
 }
 
-/// Streams with the same risk share a line. Each loss keeps its own, with its figures.
+/// Streams with the same finding and the same figures share a line.
 fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
-    let risks = rows
+    let foldable = rows
         .iter()
         .filter(|row| detail == Detail::Brief && row.stream.is_some());
-    let paths: BTreeSet<_> = risks.map(path_of).collect();
+    let paths: BTreeSet<_> = foldable.map(path_of).collect();
     let paths: Vec<_> = paths.iter().map(String::as_str).collect();
-    let groups = rows.chunk_by(|row, next| row.is_loss == next.is_loss);
-    let lines = groups.flat_map(|group| {
-        let foldable = if group[0].is_loss { &[][..] } else { &paths };
-        fold(group.iter().map(finding_line), foldable)
-    });
-    lines.collect()
+    fold_equal(rows.iter().map(finding_line), &paths)
 }
 
 fn path_of(row: &Row<'_>) -> String {

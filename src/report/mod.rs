@@ -63,7 +63,7 @@ pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
 pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
 pub use lab::{lab_text, lab_welcome};
 pub(crate) use layout::{Detail, elapsed_text};
-pub(crate) use lifeboat_drill::summary::{app_answers, fold};
+pub(crate) use lifeboat_drill::summary::{app_answers, fold_equal};
 pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
 pub use markdown::restore_test_markdown;
 pub(crate) use matrix::MatrixReport;

@@ -11,6 +11,7 @@ pub(crate) struct TallyRow {
     pub(crate) count: Count,
     /// For each lack of the tally, the command that adds its messages.
     commands: Vec<Option<String>>,
+    has_unknown_gap: bool,
 }
 
 pub(crate) fn tally_text(rows: &[TallyRow]) -> String {
@@ -65,6 +66,15 @@ impl TallyRow {
             stream,
             count,
             commands,
+            has_unknown_gap: false,
+        }
+    }
+
+    /// Adds that no source shows what the stream has received after its backup, and lost.
+    pub(crate) fn with_unknown_gap(self) -> Self {
+        Self {
+            has_unknown_gap: true,
+            ..self
         }
     }
 
@@ -153,6 +163,11 @@ impl TallyRow {
             let messages = count(*messages, "finished message");
             format!("Consumer {consumer} of {stream} will receive {messages} again.")
         }));
+        if self.has_unknown_gap {
+            notes.push(format!(
+                "Unknown: whatever was published to {stream} after the backup, and was gone before this command."
+            ));
+        }
         let uncompared = tally.uncompared.iter();
         notes.extend(uncompared.map(|other| format!("{stream} was not compared with {other}.")));
         notes

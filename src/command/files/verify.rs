@@ -6,7 +6,7 @@ use crate::command::offline::{read_store_keys, run_with_progress};
 use crate::command::output::{print_result, report_notes, start_output, with_notes};
 use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
 use crate::exit::Exit;
-use crate::report;
+use crate::{report, ui};
 use lifeboat_archive::Level;
 use lifeboat_archive::files::is_system_backup;
 use lifeboat_archive::offline::{
@@ -30,7 +30,7 @@ pub(crate) async fn run(options: Verify) -> Outcome {
         let report = run_with_progress("verifying", no_progress, verify).await?;
         let json = || with_notes(report::system_verification_json(&report), &notes);
         print_result(options.output.json, json, || {
-            report::system_verification_text(&report)
+            ui::wrap_prose(&report::system_verification_text(&report))
         })?;
         report.result
     } else if AccountFiles::is_account(&backup) {
@@ -46,7 +46,7 @@ pub(crate) async fn run(options: Verify) -> Outcome {
                     &notes,
                 ))
             },
-            || report::account_verification_text(&report),
+            || ui::wrap_prose(&report::account_verification_text(&report)),
         )?;
         report.result
     } else {
@@ -61,7 +61,7 @@ pub(crate) async fn run(options: Verify) -> Outcome {
         print_result(
             options.output.json,
             || VERIFY_STREAM.add_to(with_notes(report::verification_json(&report), &notes)),
-            || report::verification_text(&report),
+            || ui::wrap_prose(&report::verification_text(&report)),
         )?;
         report.result
     };

@@ -17,7 +17,7 @@ use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
 use crate::exit::Exit;
 use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{
-    account_plan_json, account_plan_text, account_restore_json, account_restore_text, fold,
+    account_plan_json, account_plan_text, account_restore_json, account_restore_text, fold_equal,
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_engine::backup::{
@@ -100,7 +100,9 @@ fn refuse(plan: &AccountPlan, error: BackupError, output: &Output) -> Failure {
         let streams = plan.not_restorable.iter();
         let lines = streams.map(|(name, reason)| format!("not restored: {name}: {reason}"));
         let names: Vec<_> = plan.not_restorable.keys().map(String::as_str).collect();
-        fold(lines, &names).iter().for_each(|line| ui::status(line));
+        fold_equal(lines, &names)
+            .iter()
+            .for_each(|line| ui::status(line));
     }
     Failure::new(exit_of_refusal(plan), short_refusal(plan, error, output))
 }
@@ -174,7 +176,7 @@ fn dry_run(
     print_result(
         output.json,
         || source.add_to(ACCOUNT_PLAN.add_to(json())),
-        || account_plan_text(plan, ui::detail()),
+        || ui::wrap_prose(&account_plan_text(plan, ui::detail())),
     )?;
     if let Some(error) = error {
         ui::status(&format!("error: {}", short_refusal(plan, error, output)));

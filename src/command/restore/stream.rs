@@ -136,7 +136,7 @@ fn print_plan(plan: &RestorePlan, source: &Source, is_json: bool) -> Outcome {
     print_result(
         is_json,
         || source.add_to(STREAM_PLAN.add_to(plan_json(plan))),
-        || plan_text(plan, ui::detail()),
+        || ui::wrap_prose(&plan_text(plan, ui::detail())),
     )?;
     Ok(plan_exit(plan))
 }

@@ -54,7 +54,9 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
     if arguments.restore.dry_run {
         let json = || source.add_to(system_plan_json(&plan, &record, checked.as_ref().err()));
-        print_result(as_json, json, || system_plan_text(&plan, ui::detail()))?;
+        print_result(as_json, json, || {
+            ui::wrap_prose(&system_plan_text(&plan, ui::detail()))
+        })?;
     }
     checked.map_err(|error| {
         Failure::new(worst_exit([Exit::Refused, expected]), reword(error).error)

@@ -11,8 +11,23 @@ struct Group<'a> {
     streams: Vec<&'a str>,
 }
 
-/// Joins the lines that differ only in one of the `streams`, and in their figures.
-pub fn fold(lines: impl IntoIterator<Item = String>, streams: &[&str]) -> Vec<String> {
+/// Joins the lines that differ only in one of the `streams`.
+pub fn fold_equal(lines: impl IntoIterator<Item = String>, streams: &[&str]) -> Vec<String> {
+    fold_by(lines, streams, |line, stream| {
+        line.split(stream).map(str::to_owned).collect()
+    })
+}
+
+/// Also joins those with other figures. In a drill, these only count its own messages.
+pub(super) fn fold(lines: impl IntoIterator<Item = String>, streams: &[&str]) -> Vec<String> {
+    fold_by(lines, streams, without_figures)
+}
+
+fn fold_by(
+    lines: impl IntoIterator<Item = String>,
+    streams: &[&str],
+    shape_of: fn(&str, &str) -> Vec<String>,
+) -> Vec<String> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for line in lines {
         let stream = only_stream_in(&line, streams);
@@ -49,7 +64,7 @@ fn only_stream_in<'a>(line: &str, streams: &[&'a str]) -> Option<&'a str> {
 }
 
 /// The text around the name of the stream, without its figures. The digits in a name, such as `n1`, stay.
-fn shape_of(line: &str, stream: &str) -> Vec<String> {
+fn without_figures(line: &str, stream: &str) -> Vec<String> {
     let is_figure = |character: char| character.is_ascii_digit() || ".-–(".contains(character);
     let words = line.split(stream).flat_map(|part| part.split(' '));
     words
@@ -69,6 +84,13 @@ mod tests {
     fn lines_that_differ_only_in_streams_and_figures_are_folded() {
         let lines = ["A lacks 3", "B is gone", "B lacks 40", "AB lacks 7"];
         assert_eq!(folded(&lines), ["A lacks 3 (likewise B, AB)", "B is gone"]);
+    }
+
+    #[test]
+    fn figures_of_production_are_never_hidden() {
+        let lines = ["A lacks 3", "B lacks 40", "C lacks 3"].map(str::to_owned);
+        let folded = super::fold_equal(lines, &["A", "B", "C"]);
+        assert_eq!(folded, ["A lacks 3 (likewise C)", "B lacks 40"]);
     }
 
     #[test]

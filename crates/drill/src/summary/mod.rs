@@ -14,7 +14,7 @@ pub use coverage::unchecked;
 pub use delivery::delivery_answers;
 pub(crate) use delivery::service_failure;
 pub use findings::{evidence_lines, finding_label, finding_lines};
-pub use folding::fold;
+pub use folding::fold_equal;
 pub use restore_test::{
     recovery_time, remarks, restore_test_headline, restore_test_table, restore_test_text,
 };

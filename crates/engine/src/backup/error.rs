@@ -20,7 +20,7 @@ pub enum BackupError {
     TargetExists(PathBuf),
     /// The stream to restore exists.
     #[error(
-        "stream {0} already exists; use --if-exists skip to keep it, or --if-exists replace to replace it"
+        "stream {0} already exists; use --if-exists skip to keep it, or --if-exists replace to replace it, with --keep-newer to keep its newer messages"
     )]
     StreamExists(String),
     /// Another client is restoring the same stream. Concurrent restores damage each other.
