@@ -3,7 +3,7 @@ module shop
 go 1.19
 
 require (
-	github.com/nats-io/nats.go v1.22.1
+	github.com/nats-io/nats.go v1.56.0
 	lifeboat v0.0.0
 )
 
