@@ -20,9 +20,11 @@ from typing import Any
 from lifeboat_tests.bugs.bills import serve_bills
 from lifeboat_tests.bugs.table import OTHERS, PUBLISHED, Bug
 from lifeboat_tests.paths import find_lifeboat
+from lifeboat_tests.readme import expect_shown
 
 RUN_SECONDS = 900
 FAILED = 10
+SHOWN_IN_README = "acts-in-background"
 
 
 @dataclass(frozen=True)
@@ -86,9 +88,12 @@ def run_once(case: Case) -> bool:
         assert run.stdout, run.stderr
         result = json.loads(run.stdout)
         mistake = case.find_mistake(run.returncode, result, bills.orders)
+        report = Path(directory, "out/report.md").read_text()
         if mistake:
-            report = Path(directory, "out/report.md").read_text()
             print(f"== {case.name}: {mistake}\n{run.stderr}{report}", file=sys.stderr)
+        elif case.name == SHOWN_IN_README:
+            text = report.replace("**", "").replace("BILLS", "DATABASE")
+            expect_shown("crash: order", text)
     return mistake is None
 
 

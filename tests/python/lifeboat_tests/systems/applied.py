@@ -7,6 +7,7 @@ from pathlib import Path
 from lifeboat_tests.disasters.attendant import Kill
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.run import survive_with_apply
+from lifeboat_tests.readme import expect_shown
 from lifeboat_tests.systems.fixtures import fill, read_all
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.terminal import terminal
@@ -39,12 +40,9 @@ async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
         before["shop", "ORDERS"] += await shop.publish("ORDERS", 3)
         output = await answer(servers, 0, "1", "y", "y")
         assert await read_all(servers) == before
-        for text in (
-            "Continuing",
-            "shop/ORDERS         20     3  none",
-            "recovery took",
-        ):
+        for text in ("Continuing", "shop/ORDERS         20     3  none"):
             assert text in output, output
+        expect_shown("The servers work", output)
         assert not (path / "lifeboat-recovery.json").exists()
 
 
