@@ -7,6 +7,8 @@ use serde_json::Value;
 
 use super::account::{Account, Config};
 
+const PAGES: &str = "scenarios/defects/";
+
 #[derive(Deserialize)]
 struct List {
     defect: Vec<Entry>,
@@ -23,6 +25,7 @@ struct Entry {
     servers: VersionReq,
     fixed_in: Option<Version>,
     stream: Config,
+    unless: Option<Config>,
     upstream: Option<Config>,
     feature: Option<String>,
     drill: Option<String>,
@@ -53,6 +56,10 @@ pub(crate) struct Defects {
 }
 
 impl KnownDefect {
+    pub(crate) fn is_issue(&self) -> bool {
+        !self.page.starts_with(PAGES)
+    }
+
     pub(super) fn concerns(&self, stream: &str) -> bool {
         self.streams
             .iter()
@@ -98,7 +105,12 @@ impl Entry {
                 wanted.is_some_and(|(upstream, values)| has_values(&upstream.config, values))
             };
             let copied: Vec<_> = upstreams(&stream.config).filter(is_affected).collect();
-            if has_values(&stream.config, &self.stream)
+            let is_safe = self
+                .unless
+                .as_ref()
+                .is_some_and(|values| has_values(&stream.config, values));
+            if !is_safe
+                && has_values(&stream.config, &self.stream)
                 && (self.upstream.is_none() || !copied.is_empty())
             {
                 streams.push(name.clone());
@@ -112,7 +124,7 @@ impl Entry {
             page: if is_issue {
                 self.page
             } else {
-                format!("scenarios/defects/{}", self.page)
+                format!("{PAGES}{}", self.page)
             },
             streams,
             upstreams: affected_upstreams,
@@ -149,6 +161,7 @@ mod tests {
         let account = Account::sketch(&json!([
             { "name": "EVENTS", "retention": "interest", "max_msgs_per_subject": -1 },
             { "name": "KEYS", "max_msgs_per_subject": 1, "num_replicas": 1 },
+            { "name": "KV_keys", "max_msgs_per_subject": 1, "deny_delete": true },
             { "name": "ORDERS", "num_replicas": 5 },
             { "name": "OF_EVENTS", "sources": [{ "name": "EVENTS" }] },
             { "name": "OF_KEYS", "sources": [{ "name": "KEYS" }] },

@@ -13,8 +13,12 @@ use super::stage::StageReport;
 pub(crate) struct Qualification {
     pub(crate) from: String,
     pub(crate) to: String,
+    /// The day on which it ran, such as `2027-01-05`.
+    pub(crate) date: String,
     /// What the team is known to use.
     pub(crate) features: Features,
+    #[serde(skip)]
+    pub(crate) has_buckets: bool,
     pub(crate) stages: Vec<StageReport>,
     pub(crate) refused_definitions: Vec<Refusal>,
     /// Those that only the new version has.

@@ -12,7 +12,7 @@ pub(crate) struct Run {
     pub(crate) result: TestResult,
     pub(super) symptoms: BTreeSet<Symptom>,
     /// The streams of the parts that have failed.
-    pub(crate) streams: BTreeSet<String>,
+    pub(super) streams: BTreeSet<String>,
     pub(super) findings: Vec<Finding>,
     pub(super) log_errors: BTreeMap<String, String>,
     pub(super) artifacts: PathBuf,
@@ -48,6 +48,19 @@ impl Run {
             log_errors: read_errors(&record.artifacts),
             artifacts: record.artifacts,
         }
+    }
+
+    /// Two failures with a common mark are one problem. The marks are the streams, or else the kinds of the findings.
+    pub(crate) fn marks(&self) -> BTreeSet<String> {
+        if !self.streams.is_empty() {
+            return self.streams.clone();
+        }
+        let failures = self.findings.iter().filter(|finding| {
+            finding.result == TestResult::Fail && finding.kind != FindingKind::StepFailed
+        });
+        failures
+            .map(|finding| finding.kind.id().to_owned())
+            .collect()
     }
 
     /// Whether all steps and checks have run.

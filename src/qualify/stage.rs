@@ -44,6 +44,8 @@ pub(crate) enum Doubt {
 pub(crate) struct Example {
     pub(crate) findings: Vec<String>,
     pub(crate) streams: BTreeSet<String>,
+    #[serde(skip)]
+    pub(super) marks: BTreeSet<String>,
     pub(crate) artifacts: Option<PathBuf>,
 }
 
@@ -146,6 +148,7 @@ impl<'a> Judge<'a> {
                 .map(|finding| finding.text.clone())
                 .collect(),
             streams: run.streams.clone(),
+            marks: run.marks(),
             artifacts: Some(run.artifacts.clone()),
         }
     }

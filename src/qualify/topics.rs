@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_compare::{Features, Regression};
+use lifeboat_compare::{Features, Rank, Regression};
 
 use super::change::{Change, Evidence};
 use super::defects::KnownDefect;
@@ -194,6 +194,11 @@ impl Qualification {
         }
     }
 
+    /// Whether the team uses all that a change needs, if perhaps on different streams.
+    pub(crate) fn has_features_of(&self, change: &Change) -> bool {
+        change.features.without(&self.features).is_empty()
+    }
+
     /// Whether the verdict of a drill counts for the result.
     pub(crate) fn is_deciding(&self, stage: &StageReport) -> bool {
         self.requires_way_back || !stage.stage.is_way_back()
@@ -206,7 +211,7 @@ impl Qualification {
 
     fn new_problems(&self) -> impl Iterator<Item = Topic<'_>> {
         let failed = self.deciding_stages(StageVerdict::NewProblem);
-        let groups = group_by_streams(failed.map(|stage| (stage, &stage.example)));
+        let groups = group_by_marks(failed.map(|stage| (stage, &stage.example)));
         groups.into_iter().map(|(stages, _)| {
             let mut defects = self.known_defects.iter();
             let defect = defects.find(|defect| {
@@ -223,18 +228,16 @@ impl Qualification {
             .stages
             .iter()
             .filter_map(|stage| Some((stage, stage.old_failure.as_ref()?)));
-        let problems = group_by_streams(failed)
-            .into_iter()
-            .map(|(stages, example)| {
-                let has_stream = |defect: &&KnownDefect| {
-                    example.streams.iter().any(|stream| defect.concerns(stream))
-                };
-                OldProblem {
-                    stages,
-                    example,
-                    defect: self.fixed_defects.iter().find(has_stream),
-                }
-            });
+        let problems = group_by_marks(failed).into_iter().map(|(stages, example)| {
+            let has_stream = |defect: &&KnownDefect| {
+                example.streams.iter().any(|stream| defect.concerns(stream))
+            };
+            OldProblem {
+                stages,
+                example,
+                defect: self.fixed_defects.iter().find(has_stream),
+            }
+        });
         problems.collect()
     }
 
@@ -242,12 +245,17 @@ impl Qualification {
     fn changes(&self) -> (Vec<Topic<'_>>, Vec<&Change>) {
         let (mut topics, mut others) = (Vec::new(), Vec::new());
         let mut open_changes = 0;
-        // Of the changes that one defect explains, one that concerns the team has to be shown.
+        // Messages and errors matter more than counters. Of those that one defect explains, one that concerns the team is shown.
         let mut changes: Vec<_> = self.changes.iter().collect();
-        changes.sort_by_key(|change| !change.concerns_team());
+        changes.sort_by_key(|change| {
+            (
+                change.mismatch.rank == Rank::Counters,
+                !change.concerns_team(),
+            )
+        });
         for change in changes {
             let defect = self.defect_of(change);
-            let is_open = change.concerns_team() && change.evidence.is_none();
+            let is_open = self.has_features_of(change) && change.evidence.is_none();
             open_changes += usize::from(is_open);
             let is_shown = if is_open {
                 open_changes <= MAX_OPEN_CHANGES
@@ -281,14 +289,13 @@ impl Qualification {
     }
 }
 
-/// Failures without a stream, such as those of steps, stay apart.
-fn group_by_streams<'a>(
+fn group_by_marks<'a>(
     failures: impl Iterator<Item = (&'a StageReport, &'a Example)>,
 ) -> Vec<(Vec<&'a StageReport>, &'a Example)> {
     let mut groups: Vec<(Vec<_>, &Example)> = Vec::new();
     for (stage, example) in failures {
         let mut known = groups.iter_mut();
-        match known.find(|(_, first)| !first.streams.is_disjoint(&example.streams)) {
+        match known.find(|(_, first)| !first.marks.is_disjoint(&example.marks)) {
             Some((stages, _)) => stages.push(stage),
             None => groups.push((vec![stage], example)),
         }

@@ -31,10 +31,7 @@ impl Usage {
             for consumer in &stream.consumers {
                 features.add(&Features::of_consumer(consumer));
             }
-            if BUCKET_PREFIXES
-                .iter()
-                .any(|prefix| name.starts_with(prefix))
-            {
+            if is_bucket(name) {
                 features.add(&Features::of_buckets());
             }
             let is_replicated = StreamConfig::of(&stream.config).replicas() > 1;
@@ -75,6 +72,10 @@ impl Usage {
         self.common.add(features);
     }
 
+    pub(crate) fn has_buckets(&self) -> bool {
+        self.streams.keys().any(|name| is_bucket(name))
+    }
+
     pub(crate) fn all(&self) -> Features {
         let mut all = self.common.clone();
         self.streams
@@ -95,6 +96,12 @@ impl Usage {
         });
         streams.map(|(name, _)| name.clone()).collect()
     }
+}
+
+fn is_bucket(stream: &str) -> bool {
+    BUCKET_PREFIXES
+        .iter()
+        .any(|prefix| stream.starts_with(prefix))
 }
 
 #[cfg(test)]

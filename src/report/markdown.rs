@@ -147,9 +147,33 @@ pub(super) fn escape(text: &str) -> String {
     printable_in_file(&escaped).into_owned()
 }
 
+/// Like [`escape`], but keeps the parts between backticks as code, in which Markdown has no special characters.
+pub(super) fn escape_around_code(text: &str) -> String {
+    let parts: Vec<_> = text.split('`').collect();
+    if parts.len() % 2 == 0 || text.contains("``") || text.contains(char::is_control) {
+        return escape(text);
+    }
+    let parts = parts.iter().zip([false, true].into_iter().cycle());
+    let parts = parts.map(|(part, is_code)| {
+        if is_code {
+            format!("`{}`", printable_in_file(part))
+        } else {
+            escape(part)
+        }
+    });
+    parts.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_closed_code_stays_unescaped() {
+        assert_eq!(escape_around_code("a_b `c_d` <e>"), r"a\_b `c_d` \<e\>");
+        assert_eq!(escape_around_code("`<a>"), r"\`\<a\>");
+        assert_eq!(escape_around_code("``<a>`` `b`"), r"\`\`\<a\>\`\` \`b\`");
+    }
 
     #[test]
     fn special_characters_are_escaped() {

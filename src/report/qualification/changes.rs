@@ -43,14 +43,14 @@ fn describe_effect(change: &Change) -> String {
             format!("the old version stops responding at {request}")
         }
         (_, Rank::Messages) if operation == "read_all" => {
-            String::from("the stream keeps other messages")
+            String::from("the stream stores different messages")
         }
         (_, Rank::Messages) if operation.starts_with("publish") => {
-            String::from("a publish gets another sequence")
+            String::from("a publish is acknowledged with a different sequence")
         }
-        (_, Rank::Messages) => format!("{request} returns other messages"),
-        (_, Rank::Errors) => format!("{request} has another outcome"),
-        (_, Rank::Counters) => format!("{request} reports another `{fact}`"),
+        (_, Rank::Messages) => format!("{request} returns different messages"),
+        (_, Rank::Errors) => format!("{request} has a different outcome"),
+        (_, Rank::Counters) => format!("{request} reports a different `{fact}`"),
     }
 }
 
@@ -65,13 +65,13 @@ pub(super) fn evidence(change: &Change, qualification: &Qualification) -> Vec<St
             return Vec::new();
         }
         Some(Evidence::Regression(Regression::ContradictsItself)) => Some(format!(
-            "As a single server without a restart, {to} gives the old answer."
+            "{to} is wrong: it still gives the old answer on one server that does not restart."
         )),
         Some(Evidence::Regression(Regression::RevertedIn(release))) => {
             Some(format!("{release} gives the old answer again."))
         }
         Some(Evidence::Improvement(Improvement::ContradictedItself)) => Some(format!(
-            "As a single server without a restart, {from} gives the new answer."
+            "{from} is wrong: it already gives the new answer on one server that does not restart."
         )),
         None => None,
     };
@@ -104,7 +104,9 @@ fn describe_answer(mismatch: &Mismatch, side: usize) -> String {
 /// Says how a team finds out whether it uses the features that nothing has shown.
 pub(super) fn advise_on_unused(unused: &Features) -> String {
     if unused.is_empty() {
-        return String::from("None of your streams is known to combine these.");
+        return String::from(
+            "You use these features, but no stream is known to combine them. Check whether one does.",
+        );
     }
     let features: Vec<_> = unused.iter().collect();
     let texts: Vec<_> = features
@@ -131,17 +133,10 @@ pub(super) fn advise_on_unused(unused: &Features) -> String {
     )
 }
 
-pub(super) fn describe_others(changes: &[&Change]) -> String {
-    let own = changes
-        .iter()
-        .filter(|change| change.concerns_team())
-        .count();
-    let verb = if changes.len() == 1 {
-        "changes"
-    } else {
-        "change"
-    };
-    let answers = count(changes.len() as u64, "further answer");
+/// `own` of them need only the team's features.
+pub(super) fn describe_others(changes: usize, own: usize) -> String {
+    let verb = if changes == 1 { "changes" } else { "change" };
+    let answers = count(changes as u64, "further answer");
     match own {
         0 => format!("{answers} {verb}, only with features that you are not known to use."),
         _ => format!("{answers} {verb}, {own} of them with your features."),

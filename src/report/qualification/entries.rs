@@ -90,11 +90,7 @@ impl Wording<'_> {
                 ..Entry::default()
             },
             Topic::LogErrors(errors) => self.log_errors(errors),
-            Topic::OtherChanges(others) => Entry {
-                what: changes::describe_others(others),
-                files: vec![self.0.directory.join(DIFFERENCES)],
-                ..Entry::default()
-            },
+            Topic::OtherChanges(others) => self.other_changes(others),
         }
     }
 
@@ -227,6 +223,21 @@ impl Wording<'_> {
         entry.explained_by(defect)
     }
 
+    fn other_changes(&self, others: &[&Change]) -> Entry {
+        let own = others
+            .iter()
+            .filter(|change| self.0.has_features_of(change));
+        let own: Vec<_> = own
+            .map(|change| format!("{}.md: {}", change.number, changes::describe(change)))
+            .collect();
+        Entry {
+            what: changes::describe_others(others.len(), own.len()),
+            evidence: own,
+            files: vec![self.0.directory.join(DIFFERENCES)],
+            ..Entry::default()
+        }
+    }
+
     fn old_problem(&self, problem: &OldProblem<'_>) -> Entry {
         let Qualification { from, to, .. } = self.0;
         let (today, afterwards) = (problem.today(), problem.afterwards());
@@ -270,7 +281,13 @@ impl Wording<'_> {
         Entry {
             streams: defect.streams.clone(),
             what: defect.text.clone(),
-            evidence: vec![refer_to(defect)],
+            evidence: vec![
+                format!(
+                    "Of the two versions, only {} is known to do that.",
+                    self.0.to
+                ),
+                refer_to(defect),
+            ],
             advice: Some(advice),
             ..Entry::default()
         }
@@ -303,7 +320,14 @@ impl Wording<'_> {
 }
 
 fn refer_to(defect: &KnownDefect) -> String {
-    format!("This is the known defect {}.", defect.page)
+    if defect.is_issue() {
+        format!("This is the known defect {}.", defect.page)
+    } else {
+        format!(
+            "This is a known defect, which Lifeboat's source describes in {}.",
+            defect.page
+        )
+    }
 }
 
 fn share_of(result: TestResult, runs: &[TestResult]) -> String {

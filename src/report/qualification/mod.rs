@@ -9,7 +9,7 @@ mod tests;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value, json};
 
-use super::markdown::{code_block, escape, markdown_list, markdown_table};
+use super::markdown::{code_block, escape, escape_around_code, markdown_table};
 use super::text_table;
 use crate::qualify::{List, Qualification, Topic};
 use entries::Wording;
@@ -54,13 +54,13 @@ pub(crate) fn markdown(qualification: &Qualification) -> String {
     for (title, entries) in page.sections() {
         parts.push(format!("#### {title}"));
         for entry in entries {
-            parts.push(format!("**{}**", escape(&entry.headline())));
+            parts.push(format!("**{}**", escape_around_code(&entry.headline())));
             let files = entry
                 .files
                 .iter()
                 .map(|file| format!("See {}", file.display()));
             let details: Vec<_> = entry.details().cloned().chain(files).collect();
-            parts.extend(markdown_list(&details));
+            parts.extend(list_with_code(&details));
             parts.extend(entry.repeat.iter().map(|command| code_block("sh", command)));
         }
     }
@@ -68,8 +68,15 @@ pub(crate) fn markdown(qualification: &Qualification) -> String {
     table.set_header(DRILL_COLUMNS);
     table.add_rows(qualification.stages.iter().map(drill_cells));
     parts.extend([String::from("#### Scope"), markdown_table(&table)]);
-    parts.extend(markdown_list(&page.scope));
+    parts.extend(list_with_code(&page.scope));
     parts.join("\n\n") + "\n"
+}
+
+fn list_with_code(items: &[String]) -> Option<String> {
+    let items = items
+        .iter()
+        .map(|item| format!("- {}", escape_around_code(item)));
+    items.reduce(|list, item| list + "\n" + &item)
 }
 
 pub(crate) fn json(qualification: &Qualification) -> Value {

@@ -86,12 +86,17 @@ fn scope(qualification: &Qualification) -> Vec<String> {
         let sequences = count(answers.tally.sequences, "random sequence");
         tried = format!("{tried}, and {sequences} of requests");
     }
-    let mut lines = vec![format!("Tried: {tried}.")];
+    let mut lines = vec![format!("Tried on {}: {tried}.", qualification.date)];
     lines.push(if qualification.features.is_empty() {
         String::from("Your features: only plain publishes and reads. Name others with `--uses`.")
     } else {
         format!("Your features: {}.", list_features(&qualification.features))
     });
+    if qualification.has_buckets {
+        lines.push(String::from(
+            "For buckets, these assume all that a client library can send.",
+        ));
+    }
     lines.extend(
         qualification
             .notes

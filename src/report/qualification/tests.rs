@@ -22,6 +22,7 @@ fn qualification(versions: [&str; 2], streams: &Value, runs: &[(Stage, &str)]) -
     Qualification {
         from: old.to_string(),
         to: new.to_string(),
+        date: String::from("2027-01-05"),
         stages: judge_stages(&stages),
         known_defects: defects.new,
         fixed_defects: defects.fixed,
@@ -109,6 +110,25 @@ fn a_known_defect_says_what_an_unshrunk_change_needs() {
     usage.add(&Features::named([features[0]]));
     qualification.narrow_changes(&usage);
     assert_eq!(qualification.result(), TestResult::Fail);
+}
+
+#[test]
+fn a_change_is_shown_if_its_features_are_used_on_different_streams() {
+    let mut qualification = plain(["2.15.0", "2.15.1"], &[]);
+    qualification.features = Features::named(["nak", "purge"]);
+    qualification.changes = (1..=4)
+        .map(|number| change(number, &["nak", "purge"], &[], None))
+        .collect();
+    let text = text(&qualification);
+    assert_eq!(
+        text.matches("no stream is known to combine them").count(),
+        3,
+        "{text}"
+    );
+    assert!(
+        text.contains("1 of them with your features.\n    4.md: With"),
+        "{text}"
+    );
 }
 
 fn sourced_interest_stream() -> Qualification {

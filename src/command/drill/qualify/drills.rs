@@ -25,7 +25,7 @@ struct Drills {
     requires_way_back: bool,
     planned: Cell<usize>,
     finished: Cell<usize>,
-    /// The streams whose failure on the old version one stage looks into. That is enough for all stages.
+    /// The marks of the failures on the old version that one stage looks into. That is enough for all stages.
     old_failures: RefCell<BTreeSet<String>>,
 }
 
@@ -97,8 +97,8 @@ impl Drills {
             return false;
         };
         let mut claimed = self.old_failures.borrow_mut();
-        let is_new = claimed.is_disjoint(&failed.streams);
-        claimed.extend(failed.streams.iter().cloned());
+        let is_new = claimed.is_disjoint(&failed.marks());
+        claimed.extend(failed.marks());
         is_new
     }
 

@@ -51,7 +51,9 @@ async fn qualify(plan: &Plan, options: &Qualify) -> Result<Qualification, Failur
     let mut qualification = Qualification {
         from: old.to_string(),
         to: new.to_string(),
+        date: time::OffsetDateTime::now_utc().date().to_string(),
         features: plan.usage.all(),
+        has_buckets: plan.usage.has_buckets(),
         known_defects: defects.new,
         fixed_defects: defects.fixed,
         requires_way_back: options.require_way_back,
@@ -89,9 +91,8 @@ async fn qualify(plan: &Plan, options: &Qualify) -> Result<Qualification, Failur
 fn announce(plan: &Plan) {
     let (old, new) = (&plan.sides.old.version, &plan.sides.new.version);
     ui::status(&format!(
-        "trying the upgrade from {old} to {new} with {}, in {}",
-        count(plan.account.names().len() as u64, "stream"),
-        count(plan.stages.len() as u64, "drill")
+        "trying the upgrade from {old} to {new} with {}",
+        count(plan.account.names().len() as u64, "stream")
     ));
     if new <= old {
         ui::status(&format!("warning: {new} is not newer than {old}"));
