@@ -108,7 +108,7 @@ async fn backs_up_every_stream(#[case] version: &str, #[case] nodes: usize) {
     let path = target.to_str().unwrap();
     let called = context.call_offline(&["verify", path]).expect_code(0);
     let result = format!("sound: 5 streams in {path}; sealed");
-    assert_eq!(called.stdout.lines().last(), Some(&*result));
+    assert_eq!(called.stdout.lines().next(), Some(&*result));
     let called = context.call_offline(&["info", path]).expect_code(0);
     assert!(called.stdout.contains("MIRROR"), "{}", called.stdout);
     let called = context.call_offline(&["cat", path]).expect_code(2);
