@@ -77,9 +77,8 @@ async def compare(name: str, directory: Path) -> bool:
     began = time.monotonic()
     drill = call(f"lifeboat drill run drills/{runbook.disaster}.toml", production)
     seconds = time.monotonic() - began
-    first_lines = [line for line in drill.stdout.splitlines() if line.startswith("  ")][
-        :3
-    ]
+    answer, *rest = drill.stdout.splitlines() or [""]
+    first_lines = [answer, *[line for line in rest if line.startswith("  ")][:3]]
     if runbook.cause is None:
         is_right = (
             has_recovered
