@@ -83,14 +83,18 @@ fn list_places(rows: &[&Row<'_>]) -> String {
     list_names(places.collect::<BTreeSet<_>>())
 }
 
-/// Streams with the same finding and the same figures share a line.
+/// Streams with the same risk and the same figures share a line. Each loss has its own.
 fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
-    let foldable = rows
-        .iter()
-        .filter(|row| detail == Detail::Brief && row.stream.is_some());
-    let paths: BTreeSet<_> = foldable.map(path_of).collect();
-    let paths: Vec<_> = paths.iter().map(String::as_str).collect();
-    fold_equal(rows.iter().map(finding_line), &paths)
+    let groups = rows.chunk_by(|row, next| row.is_loss == next.is_loss);
+    let lines = groups.flat_map(|group| {
+        let foldable = group
+            .iter()
+            .filter(|row| detail == Detail::Brief && row.stream.is_some() && !row.is_loss);
+        let paths: BTreeSet<_> = foldable.map(path_of).collect();
+        let paths: Vec<_> = paths.iter().map(String::as_str).collect();
+        fold_equal(group.iter().map(finding_line), &paths)
+    });
+    lines.collect()
 }
 
 fn path_of(row: &Row<'_>) -> String {

@@ -139,7 +139,8 @@ async def full_storage_and_emptied_streams_are_not_called_healthy(path: Path) ->
         await fill(servers, has_copies=False)
         shop = await servers.login("shop")
         audit = "lifeboat audit --sys-context sys --metrics m"
-        before = (await servers.run(audit)).expect(10, "r1-stream stats/ORDERS")
+        before = await servers.run(f"{audit} --details")
+        before.expect(10, "r1-stream stats/ORDERS")
         assert "storage-full" not in before.stdout
         assert 'stream="ORDERS",account="shop"} 0' in (path / "m").read_text()
         (await servers.run(TRIAGE)).expect(0)
