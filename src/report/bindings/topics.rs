@@ -28,19 +28,19 @@ drill.start(&node).await?;"#,
     Topic {
         first_step: "wipe",
         title: "Disks and memory",
-        example: r#"let node = drill.stop("n1").await?;
+        example: r#"let node = drill.stop(Node::named("n1")).await?;
 drill.corrupt(&node, &options::StorePart::LastBlock, &options::Corruption::Truncate).await?;"#,
     },
     Topic {
         first_step: "partition",
         title: "The network between servers",
-        example: r#"drill.partition("n1").await?;
+        example: r#"drill.partition(Node::named("n1")).await?;
 drill.heal().await?;"#,
     },
     Topic {
         first_step: "name_node",
         title: "Members, leaders and versions",
-        example: r#"drill.upgrade("n1", "2.15.1").await?;
+        example: r#"drill.upgrade(Node::named("n1"), "2.15.1").await?;
 drill.step_down("ORDERS").await?;"#,
     },
     Topic {

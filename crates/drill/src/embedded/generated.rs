@@ -482,7 +482,7 @@ impl RunningDrill {
 /// ```no_run
 /// # use lifeboat_drill::*;
 /// # async fn example(drill: &mut RunningDrill) -> Result {
-/// let node = drill.stop("n1").await?;
+/// let node = drill.stop(Node::named("n1")).await?;
 /// drill.corrupt(&node, &options::StorePart::LastBlock, &options::Corruption::Truncate).await?;
 /// # Ok(())
 /// # }
@@ -719,7 +719,7 @@ impl RunningDrill {
 /// ```no_run
 /// # use lifeboat_drill::*;
 /// # async fn example(drill: &mut RunningDrill) -> Result {
-/// drill.partition("n1").await?;
+/// drill.partition(Node::named("n1")).await?;
 /// drill.heal().await?;
 /// # Ok(())
 /// # }
@@ -811,7 +811,7 @@ impl RunningDrill {
 /// ```no_run
 /// # use lifeboat_drill::*;
 /// # async fn example(drill: &mut RunningDrill) -> Result {
-/// drill.upgrade("n1", "2.15.1").await?;
+/// drill.upgrade(Node::named("n1"), "2.15.1").await?;
 /// drill.step_down("ORDERS").await?;
 /// # Ok(())
 /// # }
