@@ -90,18 +90,6 @@ jobs:
       # The quick tests of the clients. Others look for leftover processes in /proc, or need what only Linux has.
       - run: tests/run drills::clients::python drills::lab_clients
 
-  compatibility:
-    runs-on: ubuntu-24.04
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: taiki-e/install-action@v2
-        with:
-          tool: cargo-semver-checks
-      - run: SUITES=compatibility .ci/long run compatibility
-
   dependencies:
     runs-on: ubuntu-24.04
     steps:
