@@ -57,5 +57,5 @@ def visit(items: list[Any], root: Path) -> None:
 if len(sys.argv) == 1:
     context, book = json.load(sys.stdin)
     # mdBook 0.4 calls the items sections.
-    visit(book.get("items") or book["sections"], Path(context["root"]))
+    visit(book.get("items") or book["sections"], Path(context["root"]).resolve().parent)
     json.dump(book, sys.stdout)

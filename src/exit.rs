@@ -2,6 +2,8 @@
 
 use std::process::ExitCode;
 
+use lifeboat_archive::internal::model::finding::Kind;
+
 /// Why the program exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
@@ -28,6 +30,19 @@ pub enum Exit {
     Unsupported = 16,
     /// Interrupted by Ctrl-C.
     Interrupted = 130,
+}
+
+/// The exit code of a command whose most serious finding has this kind.
+impl From<Kind> for Exit {
+    fn from(kind: Kind) -> Self {
+        match kind {
+            Kind::Information => Self::Done,
+            Kind::Unchecked => Self::Inconclusive,
+            Kind::Loss => Self::Failed,
+            Kind::Incomplete => Self::Incomplete,
+            Kind::Harm | Kind::Obstacle => Self::Refused,
+        }
+    }
 }
 
 impl From<Exit> for ExitCode {

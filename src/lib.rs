@@ -1,46 +1,49 @@
-//! Lifeboat tests the recovery of NATS JetStream on real servers.
+//! The command line of Lifeboat, which tests the recovery of NATS JetStream on real servers.
 //!
-//! This crate has the command line, with its reports, labs, matrices and explorations. A test that only runs drills
-//! compiles faster with [`lifeboat_drill`], from which [`Drill`] and [`RestoreTest`] come.
+//! This library offers [`run`] and [`history::read_history`]. To run drills in your tests, use [`lifeboat_drill`].
 
 // From plain values up to the command line.
 
-#[macro_use]
 mod compat;
-pub mod model;
-pub mod scenario;
+mod model;
+mod scenario;
 mod scheduler;
 
-pub mod matrix;
+mod matrix;
 
 mod explore;
 mod lab;
 
-pub mod report;
+mod report;
 
-pub mod html_report;
+mod html_report;
 
-pub mod cli;
-pub mod command;
-pub mod exit;
-pub mod ui;
-
-mod deprecated;
+mod cli;
+mod command;
+mod exit;
+mod ui;
 
 mod qualify;
 mod service;
 
-use lifeboat_drill::{drill, environment, restore_test, spec, steps};
+#[doc(hidden)]
+pub mod internal;
 
-pub use deprecated::*;
-pub use lifeboat_check::{checker, history};
-pub use lifeboat_drill::{
-    Access, Backup, Client, DiskCopy, Drill, DrillBuilder, DrillResult, Error, ErrorKind, FAULTS,
-    Fault, Node, RestoreTest, RestoreTestResult, Result, RunningDrill, SERVICE_FAULTS, Setting,
-    Stream,
-};
+use std::io;
+use std::process::ExitCode;
 
-/// Creates the directories in which runs leave their artifacts.
-pub mod artifacts {
-    pub use lifeboat_drill::artifacts::{RunDirectory, create_run_directory, write_json};
+use lifeboat_check::checker;
+use lifeboat_drill::internal::{drill, environment, restore_test, spec, steps};
+
+/// The recorded events of a drill.
+pub mod history {
+    pub use lifeboat_check::history::read_history;
+}
+
+/// Runs the command that the arguments of this process name, and returns its exit code.
+///
+/// # Errors
+/// If the async runtime can't start.
+pub fn run() -> io::Result<ExitCode> {
+    command::run(cli::Cli::read()).map(ExitCode::from)
 }

@@ -3,8 +3,6 @@
 use std::io;
 use std::process::ExitCode;
 
-use lifeboat::cli::Cli;
-use lifeboat::command;
 use mimalloc::MiMalloc;
 
 /// Drills start and end many threads. The allocator of glibc keeps the memory of ended ones.
@@ -12,5 +10,5 @@ use mimalloc::MiMalloc;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> io::Result<ExitCode> {
-    command::run(Cli::read()).map(ExitCode::from)
+    lifeboat::run()
 }

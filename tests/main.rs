@@ -6,10 +6,22 @@
     reason = "a panic is how a test fails, and helpers belong to tests"
 )]
 
+/// Declares a test for each case of a module of `lifeboat_tests.systems`.
+macro_rules! cases {
+    ($module:ident: $($(#[$attribute:meta])* $case:ident,)*) => {
+        $(#[test]
+        $(#[$attribute])*
+        fn $case() {
+            crate::support::run_python(concat!("systems.run ", stringify!($module), " ", stringify!($case)));
+        })*
+    };
+}
+
 mod advice;
 mod backups;
 mod cli;
 mod compat;
+mod defaults;
 mod drills;
 mod manual;
 mod properties;

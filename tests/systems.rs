@@ -2,16 +2,6 @@
 
 use crate::support::{Lifeboat, root, run_python};
 
-macro_rules! cases {
-    ($module:ident: $($(#[$attribute:meta])* $case:ident,)*) => {
-        $(#[test]
-        $(#[$attribute])*
-        fn $case() {
-            run_python(concat!("systems.run ", stringify!($module), " ", stringify!($case)));
-        })*
-    };
-}
-
 cases! {
     advice:
     #[ignore = "slow"]
@@ -313,7 +303,11 @@ fn the_first_formats_open(#[case] sample: &str) {
         .expect_code(0);
     let _exported = lifeboat
         .call(&["repo", "export", "out", "--repo", &repository])
-        .expect_code(0);
+        .expect_code(if sample.ends_with("unselected") {
+            12
+        } else {
+            0
+        });
     for path in [&backup, "out"] {
         let info = lifeboat.call(&["info", path]).expect_code(0).stdout;
         for expected in [
@@ -501,8 +495,8 @@ cases! {
     present:
     later_subjects_and_consumers_stay,
     #[ignore = "slow"]
-    finished_work_is_not_repeated_on_three_nodes,
-    queue_gets_back_the_jobs_that_were_not_delivered,
+    current_work_is_not_repeated_on_three_nodes,
+    queue_gets_back_the_jobs_that_were_waiting,
     queue_guesses_no_jobs_after_a_purge_of_one_subject,
     consumer_that_skips_restored_jobs_has_a_way_to_them,
     jobs_before_the_start_of_their_consumer_are_not_risked,
@@ -600,7 +594,7 @@ cases! {
     mirror_that_its_upstream_has_overtaken_is_restored,
     mirror_has_a_message_that_a_salvage_lacks,
     stream_that_sources_it_is_named,
-    jobs_of_a_hanging_worker_are_called_unknown,
+    jobs_of_a_hanging_worker_come_back,
 }
 
 cases! {

@@ -50,7 +50,6 @@ impl ClusterBuilder {
 
     /// Adds users with permissions. Operator mode has none.
     #[must_use]
-    #[doc(hidden)]
     pub fn extra_users(mut self, users: Vec<ExtraUser>) -> Self {
         self.extra_users = users;
         self

@@ -3,10 +3,11 @@
 //! Nodes start in order. Two servers that connect to each other at the same moment drop both connections, and retry a second
 //! later.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::api_client::ApiClient;
@@ -311,9 +312,7 @@ impl Cluster {
                 Probe::Pending(seen) => seen,
             };
             let counted = self.meta_view().await.map(|view| view.cluster_size);
-            let mut since = miscounted_since
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut since = miscounted_since.lock();
             if counted.is_none_or(|counted| counted == peers) {
                 *since = None;
             } else if since.get_or_insert_with(Instant::now).elapsed() > COUNT_TIMEOUT {

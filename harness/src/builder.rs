@@ -301,7 +301,6 @@ impl ClusterBuilder {
     }
 
     /// Sets the environment of servers that run as local processes, such as `GOMAXPROCS`.
-    #[doc(hidden)]
     #[must_use]
     pub fn server_variables(mut self, variables: Variables) -> Self {
         self.server_variables = variables;

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use crate::binary::{ServerBinary, ServerSource};
 use crate::error::{Error, Result, io_error};
-use crate::server_config::{ConfigError, Kind, Origin, ServerConfig, is_plain, write_lines};
+use crate::server_config::{
+    ConfigError, ExpectedType, Key, Kind, Origin, ServerConfig, is_plain, write_lines,
+};
 use crate::temp_dir::{TempDir, temp_dir, write_private};
 
 const FILE: &str = "lifeboat-check.conf";
@@ -46,14 +48,19 @@ impl ServerConfig {
         for message in output.lines().filter(|line| is_error(line)) {
             let located = split_position(message).and_then(|(line, reason)| {
                 let (_, index) = lines.get(line.checked_sub(1)?)?;
-                Some((checked.get((*index)?)?, reason))
+                let reported = checked.get((*index)?)?;
+                let mut all = checked.iter();
+                let hidden =
+                    all.find(|(key, value, _)| is_hidden_cause(key, value, reported.0, reason));
+                Some((hidden.unwrap_or(reported), reason))
             });
             match located {
                 // The server knows the key, and got a placeholder as its value.
                 Some(((_, _, setting), reason))
                     if setting.kind == Kind::Unknown
                         && !reason.to_lowercase().contains("unknown field") => {}
-                Some(((key, _, setting), reason)) => {
+                Some(((key, value, setting), reason)) => {
+                    let reason = explain(key, value, reason);
                     let Origin { file, line } = &setting.origin;
                     let text = format!("{}: `{}`: {reason}", setting.origin, key.join("."));
                     errors.push((Some((file, line)), text));
@@ -85,6 +92,25 @@ impl ConfigError {
         }
         self
     }
+}
+
+fn explain(key: &Key, value: &str, reason: &str) -> String {
+    match ExpectedType::in_message(reason).zip(key.last()) {
+        Some((expected, name)) => expected.advise(name, value),
+        None => reason.to_owned(),
+    }
+}
+
+/// The server reports a quoted number in `jetstream.limits` at another line of `jetstream`.
+fn is_hidden_cause(key: &Key, value: &str, reported: &Key, reason: &str) -> bool {
+    let [block, inner, .., name] = key.as_slice() else {
+        return false;
+    };
+    let is_count = block == "jetstream" && inner == "limits" && name.contains("max_");
+    is_count
+        && value.starts_with('"')
+        && reported.first() == Some(block)
+        && ExpectedType::in_message(reason) == Some(ExpectedType::Number)
 }
 
 fn is_error(line: &str) -> bool {

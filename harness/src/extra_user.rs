@@ -7,9 +7,10 @@ use crate::server_config::quote;
 
 /// A user of the first account, or of the system account.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct ExtraUser {
+    /// The name and the password.
     pub login: Credentials,
+    /// Whether the user belongs to the system account.
     pub is_system: bool,
     /// The `permissions` of a server configuration. Without any, the user may do everything.
     pub permissions: Option<Value>,

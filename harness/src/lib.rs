@@ -52,6 +52,8 @@
 //! With `Runtime::Container`, the harness starts your test program a second time, as a watchdog that removes the
 //! containers if the first process dies. This second process exits before it reaches `main`.
 
+#![warn(missing_docs)]
+
 mod accounts;
 mod api_client;
 mod binary;
@@ -63,12 +65,14 @@ mod config;
 mod config_check;
 mod config_usage;
 mod credentials;
-mod deprecated;
+mod descriptors;
 mod disk_faults;
 mod error;
 mod evacuation;
 mod extra_user;
 mod imports;
+#[doc(hidden)]
+pub mod internal;
 mod leaf_nodes;
 mod login;
 mod meta_group;
@@ -76,8 +80,7 @@ mod monitor;
 mod node;
 mod node_state;
 mod node_store;
-#[doc(hidden)]
-pub mod observed;
+mod observed;
 mod operator;
 mod partition;
 mod process_group;
@@ -103,7 +106,10 @@ mod traffic_rule;
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-pub use lifeboat_wait as wait;
+/// Bounded waits: poll a condition until it holds or a deadline passes, and report what was seen last.
+pub mod wait {
+    pub use lifeboat_wait::{Probe, TimedOut, pause_for, until};
+}
 
 pub use binary::{
     Cache, CachedServer, DEFAULT_VERSION, KNOWN_VERSIONS, ServerBinary, ServerRequest,
@@ -114,7 +120,6 @@ pub use capability::Capability;
 pub use cluster::Cluster;
 pub use config_usage::ConfigUsage;
 pub use credentials::Credentials;
-pub use deprecated::*;
 pub use error::{BinaryError, Error, Result};
 pub use login::{LoginProblem, ProxyLogin, ProxyTls};
 pub use monitor::{
@@ -132,7 +137,6 @@ pub use runtime::store_area::StoreArea;
 pub use server_config::{ConfigError, ServerConfig};
 pub use stream_group::StreamMembers;
 pub use tap::Tap;
-#[doc(hidden)]
 pub use tap::{Cue, Direction, Passage};
 pub use tapped_proxies::TappedProxies;
 pub use temp_dir::temp_dir;

@@ -1,17 +1,10 @@
 //! Clusters whose servers another system runs, such as Kubernetes. They have no host: requests and monitoring work as in any
 //! cluster, and everything that starts, stops or reads a node fails.
-//!
-//! This module serves the other crates of Lifeboat, and can change in any release.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-
-pub use crate::extra_user::ExtraUser;
-pub use crate::login::UserDirectory;
-pub use crate::process_group::ProcessGroup;
-pub use crate::server_config::read_config;
 
 use crate::api_client::ApiClient;
 use crate::binary::ServerBinary;
@@ -28,7 +21,6 @@ use crate::topology::Topology;
 
 impl Cluster {
     /// Creates an observed cluster without nodes, with the users of an account and of the system account.
-    #[doc(hidden)]
     pub fn observed(
         name: &str,
         binary: ServerBinary,
@@ -70,7 +62,6 @@ impl Cluster {
 
     /// Sets the name of an observed node, and its addresses for clients and monitoring if its server runs. The next index
     /// adds a node.
-    #[doc(hidden)]
     pub async fn observe(
         &self,
         index: usize,
@@ -81,7 +72,6 @@ impl Cluster {
     }
 
     /// Returns the index of the node that has a name, or else had it.
-    #[doc(hidden)]
     pub fn index_of(&self, name: &str) -> Option<usize> {
         self.topology.index_of(name)
     }
@@ -92,10 +82,12 @@ impl Cluster {
 pub struct PrivateDirectory(TempDir);
 
 impl PrivateDirectory {
+    /// Creates it among the temporary files.
     pub fn create() -> Result<Self> {
         TempDir::create(&temp_dir()).map(Self)
     }
 
+    /// Where it is.
     pub fn path(&self) -> &Path {
         self.0.path()
     }
@@ -107,6 +99,7 @@ impl PrivateDirectory {
     }
 }
 
+/// Returns the login of a user with a password.
 pub fn credentials(account: &str, user: &str, password: &str) -> Credentials {
     Credentials {
         account: account.to_owned(),
@@ -122,6 +115,7 @@ pub fn new_password() -> String {
     crate::credentials::new_password()
 }
 
+/// Returns a client for the monitoring port of a server.
 pub fn monitor_at(node: &str, address: SocketAddr) -> Monitor {
     Monitor::new(node, address, http_client())
 }

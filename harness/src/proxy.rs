@@ -13,9 +13,9 @@ mod relay;
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
@@ -115,7 +115,7 @@ impl Route {
             () = disconnection => {}
             () = relay(&mut client, self.0, Some(&tap), login) => return,
         }
-        let mut tap = tap.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let mut tap = tap.into_inner();
         if let farewell @ [_, ..] = tap.farewell() {
             let _sent = client.try_write(farewell);
         }

@@ -19,7 +19,6 @@ impl ClusterBuilder {
     }
 
     /// Gives a tag to all nodes, also to those that are added later.
-    #[doc(hidden)]
     #[must_use]
     pub fn common_tag(mut self, tag: impl Into<String>) -> Self {
         self.common_tag = Some(tag.into());

@@ -5,12 +5,10 @@ use std::pin::Pin;
 use crate::login::LoginProblem;
 
 /// A future that ends when something is due.
-#[doc(hidden)]
 pub type Cue = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A direction of a connection through a proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Direction {
     /// To the target.
     Forward,
@@ -19,8 +17,8 @@ pub enum Direction {
 }
 
 /// What a proxy does next in one direction.
-#[doc(hidden)]
 pub enum Passage {
+    /// Forwards these bytes.
     Bytes(Vec<u8>),
     /// Holds back all later bytes.
     Pause(Cue),
@@ -36,22 +34,18 @@ pub trait Tap: Send {
     /// A [`ProxyLogin`](crate::ProxyLogin) could not log the client in.
     fn login_failed(&mut self, _problem: &LoginProblem) {}
     /// Returns what passes instead of these bytes, after `client_sent` and before `client_receives`. With `None`, they pass unchanged.
-    #[doc(hidden)]
     fn intercept(&mut self, _direction: Direction, _bytes: &[u8]) -> Option<Vec<Passage>> {
         None
     }
     /// When a new connection may reach its server.
-    #[doc(hidden)]
     fn admission(&mut self) -> Cue {
         Box::pin(std::future::ready(()))
     }
     /// When the proxy has to close the connection.
-    #[doc(hidden)]
     fn disconnection(&mut self) -> Cue {
         Box::pin(std::future::pending())
     }
     /// The last bytes that the client receives at such a disconnection.
-    #[doc(hidden)]
     fn farewell(&mut self) -> &'static [u8] {
         &[]
     }

@@ -60,7 +60,6 @@ impl TappedProxies {
     }
 
     /// Like [`Self::bind_with_login`], with a fixed port for the first address.
-    #[doc(hidden)]
     pub async fn bind_at(
         port: Option<u16>,
         count: usize,
@@ -71,7 +70,6 @@ impl TappedProxies {
     }
 
     /// Opens one address that leads to a server of any protocol, such as a database.
-    #[doc(hidden)]
     pub async fn bind_before(
         target: SocketAddr,
         new_tap: impl Fn() -> Box<dyn Tap> + Send + Sync + 'static,
@@ -82,7 +80,7 @@ impl TappedProxies {
         Ok(proxies)
     }
 
-    #[doc(hidden)]
+    /// The addresses on which the proxies listen.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }

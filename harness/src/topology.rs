@@ -10,8 +10,8 @@ mod partitions;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use ureq::Agent;
 
 use crate::binary::ServerBinary;
@@ -109,8 +109,7 @@ impl Topology {
     }
 
     pub(crate) fn extra_config(&self) -> MutexGuard<'_, String> {
-        let lines = self.extra_config.lock();
-        lines.unwrap_or_else(PoisonError::into_inner)
+        self.extra_config.lock()
     }
 
     pub(crate) fn is_standalone(&self) -> bool {
@@ -138,16 +137,15 @@ impl Topology {
     }
 
     pub(crate) fn nodes(&self) -> MutexGuard<'_, Vec<NodeEntry>> {
-        // No statement leaves an entry half-changed, so the list is valid after a panic too.
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.nodes.lock()
     }
 
     pub(crate) fn rules(&self) -> MutexGuard<'_, BTreeMap<(NodeKey, NodeKey), TrafficRule>> {
-        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rules.lock()
     }
 
     pub(crate) fn proxies(&self) -> MutexGuard<'_, BTreeMap<(NodeKey, NodeKey), Proxy>> {
-        self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
+        self.proxies.lock()
     }
 
     /// Reads or changes the entry of the node with this name.

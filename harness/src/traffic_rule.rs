@@ -1,7 +1,9 @@
 //! The faults of one direction of a network link.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::wait::pause_for;
 
@@ -74,7 +76,7 @@ impl Bandwidth {
         let takes = Duration::from_nanos((bytes as u64).saturating_mul(1_000_000_000) / self.rate);
         let now = Instant::now();
         let sent = {
-            let mut busy = (self.busy_until.lock()).unwrap_or_else(PoisonError::into_inner);
+            let mut busy = self.busy_until.lock();
             *busy = now.checked_sub(BURST).unwrap_or(now).max(*busy) + takes;
             *busy
         };

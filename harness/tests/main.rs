@@ -6,7 +6,6 @@
 )]
 
 mod accounts;
-mod compat;
 // These tests find the watchdog of containers in `/proc`.
 mod disks;
 mod faults;

@@ -7,7 +7,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
 
 use super::shared::{dismissal, pattern};
-use super::{AnyLogins, Names, Output, with_examples};
+use super::{Allow, AnyLogins, Names, Output, with_examples};
 
 const EXAMPLES: &[&str] = &[
     "lifeboat audit --context prod --backups /backups --max-age 26h",
@@ -34,7 +34,7 @@ pub(crate) struct Audit {
     /// The audit uses the newest point, and checks that its objects exist. `repo verify` reads them.
     #[arg(long, value_name = "LOCATION")]
     pub repo: Vec<String>,
-    /// Maximum age of a fresh backup, such as 26h [default: any age]
+    /// Maximum age of a fresh backup, such as 26h [default: a week, if the stream has newer messages]
     #[arg(
         long,
         value_name = "TIME",
@@ -46,11 +46,8 @@ pub(crate) struct Audit {
     ///
     /// `lifeboat accept` records that for good, but has to write beside the backups. STREAM@TIME ignores only the backups of the
     /// stream up to that time, so later losses are still reported.
-    #[arg(long = "accept", alias = "dismiss", value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
+    #[arg(long = "accept", value_name = "PATTERN", requires = "sources", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
-    /// Run `lifeboat accept` for these names before the report; can be repeated
-    #[arg(long, hide = true, value_name = "PATTERN", requires = "sources", value_parser = pattern)]
-    pub confirm: Vec<glob::Pattern>,
     /// Report the single replica of these streams only as a note, unless their backup is missing or too old; can be repeated
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub allow_single_replica: Vec<glob::Pattern>,
@@ -72,6 +69,8 @@ pub(crate) struct Audit {
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
     /// Minimum severity for exit code 10
+    ///
+    /// Every certain loss is critical. A loss that can have a harmless explanation gives exit code 11, unless this is `never`.
     #[arg(
         long,
         value_name = "SEVERITY",
@@ -79,6 +78,8 @@ pub(crate) struct Audit {
         value_parser = PossibleValuesParser::new(["critical", "warning", "note", "never"])
     )]
     pub fail_on: String,
+    #[command(flatten)]
+    pub allow: Allow,
     #[command(flatten)]
     pub names: Names,
     #[command(flatten)]

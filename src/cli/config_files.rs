@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::{Connect, EXIT_CODES, Names, Output};
+use super::{Allow, Connect, EXIT_CODES, Names, Output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Config {
@@ -33,6 +33,8 @@ pub(crate) struct ConfigSave {
     #[arg(long)]
     pub positions: bool,
     #[command(flatten)]
+    pub allow: Allow,
+    #[command(flatten)]
     pub names: Names,
     #[command(flatten)]
     pub connect: Connect,
@@ -60,6 +62,8 @@ pub(crate) struct ConfigApply {
     /// Print the plan and change nothing
     #[arg(long)]
     pub dry_run: bool,
+    #[command(flatten)]
+    pub allow: Allow,
     #[command(flatten)]
     pub connect: Connect,
     #[command(flatten)]

@@ -3,11 +3,20 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+
+/// Returns a command with only the options that all commands with a connection share.
+pub fn connection_options() -> Command {
+    Connect::augment_args(Command::new("connection"))
+}
 
 #[derive(Debug, Default, Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connect {
+    /// It has to come first, because the other fields take their values out of the matches.
+    #[command(flatten)]
+    pub server_origin: ServerOrigin,
     /// Servers to connect to, separated by commas [default: those of the context, else 127.0.0.1]
     ///
     /// The schemes are nats, tls, ws and wss. An address can contain a login, as in
@@ -23,8 +32,8 @@ pub(crate) struct Connect {
     pub server: Vec<String>,
     /// Context of the nats CLI [default: the selected one]
     ///
-    /// Other connection options take precedence over the context. The value can also be the path of a
-    /// context file.
+    /// Other connection options take precedence over the context, but NATS_URL must not name other servers.
+    /// The value can also be the path of a context file.
     #[arg(long, value_name = "NAME", env = "NATS_CONTEXT")]
     pub context: Option<String>,
     /// Ignore the selected context and NATS_CONTEXT
@@ -94,4 +103,44 @@ pub(crate) struct Connect {
         value_parser = humantime::parse_duration
     )]
     pub timeout: Option<Duration>,
+}
+
+/// Where the value of `--server` comes from.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ServerOrigin {
+    #[default]
+    CommandLine,
+    Variable,
+}
+
+impl FromArgMatches for ServerOrigin {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(match matches.value_source("server") {
+            Some(ValueSource::EnvVariable) => Self::Variable,
+            Some(_) | None => Self::CommandLine,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// It adds no arguments, and only reads one of [`Connect`].
+impl Args for ServerOrigin {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+impl Connect {
+    /// Whether the servers are those of `NATS_URL`.
+    pub(crate) fn has_inherited_servers(&self) -> bool {
+        self.server_origin == ServerOrigin::Variable
+    }
 }

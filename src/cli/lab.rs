@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use clap::builder::PossibleValuesParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
-use toml::{Table, Value};
+use serde_json::{Map, Value};
 
 use super::{RuntimeArgs, ServerArgs, lab_help};
-use crate::compat::command_line::{WRITTEN_STEP, upgrade_step};
 use crate::model::quote;
 use crate::scenario::{
     FieldDocumentation, StepDocumentation, TypedStep, ValueKind, describe_steps,
 };
+use crate::spec::notation::parse_value;
 
 /// The kind of a field with a shell command.
 const COMMAND: &str = "command";
@@ -189,11 +189,8 @@ pub(crate) struct LabServe {
 /// Every step is a command with the same fields. The first field is an argument, the others are options.
 impl Subcommand for LabStep {
     fn augment_subcommands(command: Command) -> Command {
-        let written = Command::new(WRITTEN_STEP).arg(Arg::new("TEXT").required(true));
-        let written = StepArgs::augment_args(written)
-            .about("Run a step that is written as in a scenario file");
         let help = lab_help::template(&command);
-        let command = command.help_template(help).subcommand(written.hide(true));
+        let command = command.help_template(help);
         let steps = describe_steps()
             .into_iter()
             .filter(|step| !step.kind.needs_kubernetes());
@@ -207,10 +204,9 @@ impl Subcommand for LabStep {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        name == WRITTEN_STEP
-            || describe_steps()
-                .iter()
-                .any(|step| command_name(step) == name)
+        describe_steps()
+            .iter()
+            .any(|step| command_name(step) == name)
     }
 }
 
@@ -219,18 +215,10 @@ impl FromArgMatches for LabStep {
         let unknown = || Error::new(ErrorKind::InvalidSubcommand);
         let (name, matches) = matches.subcommand().ok_or_else(unknown)?;
         let options = StepArgs::from_arg_matches(matches)?;
-        if name == WRITTEN_STEP {
-            let text = matches
-                .get_one::<String>("TEXT")
-                .ok_or_else(unknown)?
-                .clone();
-            let text = upgrade_step(&text).unwrap_or(text);
-            return Ok(Self { text, options });
-        }
         let steps = describe_steps();
         let step = steps.iter().find(|step| command_name(step) == name);
         let step = step.ok_or_else(unknown)?;
-        let mut fields = Table::new();
+        let mut fields = Map::new();
         for field in &step.fields {
             if let Some(value) = value_of(field, matches) {
                 fields.insert(field.name.clone(), value);
@@ -238,7 +226,7 @@ impl FromArgMatches for LabStep {
         }
         let value = match fields.remove("") {
             Some(value) => value,
-            None => Value::Table(fields),
+            None => Value::Object(fields),
         };
         let text = TypedStep::new(step.kind.name, value).text();
         Ok(Self { text, options })
@@ -318,7 +306,7 @@ fn value_of(field: &FieldDocumentation, matches: &ArgMatches) -> Option<Value> {
         Some(texts.cloned().collect())
     };
     match &field.value {
-        ValueKind::Flag => matches.get_flag(&id).then_some(Value::Boolean(true)),
+        ValueKind::Flag => matches.get_flag(&id).then_some(Value::Bool(true)),
         ValueKind::Number => matches.get_one::<i64>(&id).copied().map(Value::from),
         ValueKind::Text(kind) if kind == COMMAND => Some(Value::from(match &*texts()? {
             [command] => command.clone(),
@@ -336,12 +324,10 @@ fn value_of(field: &FieldDocumentation, matches: &ArgMatches) -> Option<Value> {
             let fields = texts()?.into_iter().map(|text| {
                 let (name, value) = text.split_once('=').unwrap_or((&text, "true"));
                 // Anything that is no TOML value is a string.
-                let parsed = format!("value = {value}").parse::<Table>().ok();
-                let parsed = parsed.and_then(|mut table| table.remove("value"));
-                let value = parsed.unwrap_or_else(|| Value::from(value));
+                let value = parse_value(value).unwrap_or_else(|_| Value::from(value));
                 (name.to_owned(), value)
             });
-            Some(Value::Table(fields.collect()))
+            Some(Value::Object(fields.collect()))
         }
     }
 }
@@ -381,14 +367,10 @@ mod tests {
                 &["kill", "leader of ORDERS", "--wipe"][..],
                 "kill = { node = \"leader of ORDERS\", wipe = true }",
             ),
-            (
-                &["step", "cut = { node = 'n1', way = 'in' }"],
-                "partition = { node = \"n1\", direction = \"in\" }",
-            ),
             (&["exec", "ls $HOME"], "exec = { command = \"ls $HOME\" }"),
             (
                 &["exec", "--backup", "b", "--", "ls", "-l", "a b"],
-                "exec = { backup = \"b\", command = \"ls -l 'a b'\" }",
+                "exec = { command = \"ls -l 'a b'\", backup = \"b\" }",
             ),
             (&["run", "2s"], "run = \"2s\""),
             (&["start-all"], "start_all = {}"),
@@ -410,7 +392,7 @@ mod tests {
                     "--config",
                     "discard=new",
                 ],
-                "update = { stream = \"ORDERS\", config = { discard = \"new\", max_msgs = 10 } }",
+                "update = { stream = \"ORDERS\", config = { max_msgs = 10, discard = \"new\" } }",
             ),
         ] {
             assert_eq!(typed(arguments), step);

@@ -8,8 +8,6 @@ use super::{EXIT_CODES, Merge, RuntimeArgs, ServerArgs};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Maintain {
-    /// Write the generated parts of the documentation and the JSON schemas
-    Docs(Docs),
     /// Merge the runs of any matrices, also of unfinished ones and those of earlier releases
     ///
     /// If two directories have the same run, the later one counts. `lifeboat merge` also checks that no partition is
@@ -22,16 +20,6 @@ pub(crate) enum Maintain {
     /// version.
     #[command(after_help = EXIT_CODES)]
     NegativeControl(NegativeControl),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct Docs {
-    /// Root of the repository
-    #[arg(default_value = ".")]
-    pub root: PathBuf,
-    /// Write nothing, and fail if a file is outdated
-    #[arg(long)]
-    pub check: bool,
 }
 
 /// Which drills to run with the opposite expectation.

@@ -1,7 +1,7 @@
 //! The command line: arguments and help texts. No logic.
 
 mod audit;
-mod catalogue;
+
 mod compare;
 mod config_files;
 mod connect;
@@ -31,19 +31,16 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, Resettable};
 use clap::{CommandFactory, FromArgMatches as _, Parser, Subcommand};
 
-use self::catalogue::{add_catalogue, run_catalogue};
-use crate::compat::command_line::rewrite;
-use crate::ui;
-
 pub(crate) use audit::{Accept, Audit};
 pub(crate) use compare::Compare;
 pub(crate) use config_files::{Config, ConfigApply, ConfigSave};
 pub(crate) use connect::Connect;
+pub use connect::connection_options;
 pub(crate) use drill::{Drill, DrillInit, DrillMatrix, DrillRun};
 pub(crate) use explore::DrillExplore;
 pub(crate) use lab::{Lab, LabDown, LabName, LabServe, LabStep, LabUp, StepArgs};
 pub(crate) use logins::{AnyLogins, SystemLogin};
-pub(crate) use maintain::{Docs, Maintain, NegativeControl};
+pub(crate) use maintain::{Maintain, NegativeControl};
 pub(crate) use merge::Merge;
 pub(crate) use offline::{Cat, Convert, Extract, Info, Keys, MessageSelection, Salvage, Verify};
 pub(crate) use online::{
@@ -56,12 +53,14 @@ pub(crate) use repair::{
     DrillBackupArgs, NO_TALLY_VARIABLE, Republish, RestoreConsumer, RestoreValues,
 };
 pub(crate) use repo::{
-    FromRepo, Location, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo,
+    FromRepo, Location, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo, moment,
 };
 pub(crate) use report::Report;
 pub(crate) use restore_test::{RestoreTest, RestoreTestArgs};
 pub(crate) use service::{Delivery, DrillService};
-pub(crate) use shared::{Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs};
+pub(crate) use shared::{
+    Allow, Names, Output, OverrideArgs, Reports, RuntimeArgs, ServerArgs, TableArgs,
+};
 pub(crate) use system::{SystemConnect, SystemNames, Triage};
 
 const EXIT_CODES: &str = "\
@@ -126,27 +125,15 @@ pub struct Cli {
 }
 
 impl Cli {
-    /// Parses the command line, which may use the spelling of an earlier release. Exits if it is invalid, asks for
-    /// help, or is a command that only an earlier release had, which runs here.
+    /// Parses the command line. Exits if it is invalid, or asks for help.
     pub fn read() -> Self {
-        let command = add_catalogue(<Self as CommandFactory>::command());
-        let line = rewrite(&command, std::env::args_os().collect());
         // Scripts and compose files often set empty variables.
         let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
-        let command = ignore_variables(command, &|name| is_empty(name) || line.ignores(name));
-        let matches = command.try_get_matches_from(&line.words);
-        let matches = matches.unwrap_or_else(|error| {
-            // Errors and help texts use the current spelling.
-            if let Some(note) = line.note() {
-                ui::status(&format!("note: {note}"));
-            }
+        let command = ignore_variables(<Self as CommandFactory>::command(), &is_empty);
+        let matches = command.try_get_matches().unwrap_or_else(|error| {
             qualify::suggest_qualify(system::suggest_one_account(error)).exit()
         });
-        notes::print(line.note(), &matches);
-        if let Some(exit) = run_catalogue(&matches) {
-            #[expect(clippy::disallowed_methods, reason = "no guard exists yet")]
-            std::process::exit(i32::from(exit as u8));
-        }
+        notes::print(&matches);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }

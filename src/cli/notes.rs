@@ -6,8 +6,8 @@ use lifeboat_harness::{choose_version, newer_release, parse_version};
 
 use crate::ui;
 
-/// Prints the note about old spellings, and those about the arguments.
-pub(super) fn print(spelling: Option<String>, root: &ArgMatches) {
+/// Prints the notes about the arguments.
+pub(super) fn print(root: &ArgMatches) {
     let mut matches = root;
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;
@@ -17,8 +17,10 @@ pub(super) fn print(spelling: Option<String>, root: &ArgMatches) {
     if has_events && matches.get_flag("json") {
         ui::enable_json_events();
     }
-    let notes = spelling.into_iter().chain(unused_seed(root));
-    for note in notes.chain(outdated_series(matches)) {
+    for note in unused_seed(root)
+        .into_iter()
+        .chain(outdated_series(matches))
+    {
         ui::status(&format!("note: {note}"));
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct Info {
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub subjects: usize,
     #[command(flatten)]
+    pub allow: super::Allow,
+    #[command(flatten)]
     pub keys: Keys,
     #[command(flatten)]
     pub output: super::Output,
@@ -49,6 +51,8 @@ pub(crate) struct Verify {
         value_parser = PossibleValuesParser::new(["structure", "checksums", "content"])
     )]
     pub level: String,
+    #[command(flatten)]
+    pub allow: super::Allow,
     #[command(flatten)]
     pub keys: Keys,
     #[command(flatten)]
@@ -90,6 +94,8 @@ pub(crate) struct Cat {
     #[arg(long)]
     pub no_progress: bool,
     #[command(flatten)]
+    pub allow: super::Allow,
+    #[command(flatten)]
     pub source: super::FromRepo,
     #[command(flatten)]
     pub selection: MessageSelection,
@@ -122,6 +128,8 @@ pub(crate) struct Convert {
     /// Stream configuration as JSON, for a message archive without backup.json
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
+    #[command(flatten)]
+    pub allow: super::Allow,
     #[command(flatten)]
     pub keys: Keys,
     #[command(flatten)]
@@ -158,6 +166,11 @@ pub(crate) struct Extract {
     /// uses variables, or can't be read.
     #[arg(long)]
     pub stopped: bool,
+    /// Extract the backup of a drill or lab
+    #[arg(long)]
+    pub allow_drill_backup: bool,
+    #[command(flatten)]
+    pub allow: super::Allow,
     #[command(flatten)]
     pub keys: Keys,
     #[command(flatten)]
@@ -167,7 +180,7 @@ pub(crate) struct Extract {
 #[derive(Debug, Args)]
 #[command(after_help = format!("\
 The result is DIR/ACCOUNT/STREAM. A source that does not name its account joins the one with which it shares a message,
-and otherwise the account `default`. The exit code is 12 if anything is missing.
+and otherwise the account `default`. The exit code is 12 if anything is missing, and 11 if purged messages may have returned.
 
 Example:
   lifeboat salvage disk-n1 disk-n2 /backups/monday --out saved
@@ -194,6 +207,8 @@ pub(crate) struct Salvage {
     pub account: Option<String>,
     #[command(flatten)]
     pub names: super::Names,
+    #[command(flatten)]
+    pub allow: super::Allow,
     #[command(flatten)]
     pub keys: Keys,
     #[command(flatten)]

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use bytesize::ByteSize;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use lifeboat_archive::model::{SizeUnits, parse_size};
+use lifeboat_archive::internal::model::{SizeUnits, parse_size};
 
 use super::repair::{DrillBackupArgs, RestoreConsumer, RestoreValues, TallyArgs};
 use super::restore_test::CHECKS;
 use super::shared::directory;
 use super::{
-    Connect, FromRepo, Names, Output, OverrideArgs, RestoreTest, SystemConnect, SystemNames,
+    Allow, Connect, FromRepo, Names, Output, OverrideArgs, RestoreTest, SystemConnect, SystemNames,
     ToRepo, with_examples,
 };
 
@@ -118,6 +118,8 @@ pub(crate) struct BackupArgs {
     /// stream is saved without that consumer.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(0..=100))]
     pub retries: u8,
+    #[command(flatten)]
+    pub allow: Allow,
 }
 
 #[derive(Debug, Subcommand)]
@@ -125,7 +127,7 @@ pub(crate) enum Restore {
     /// Restore a stream, and compare every message with the backup
     ///
     /// The restore succeeds if every replica has every message and every durable consumer has its position. If
-    /// it fails, the new stream is deleted. --dry-run prints the plan.
+    /// it fails, the new stream is deleted. A restore that would harm other data is refused. --dry-run prints the plan.
     #[command(after_help = with_examples(&["lifeboat restore stream /backups/monday/ORDERS --context prod --dry-run", "lifeboat restore stream ORDERS --repo /backups/repo --at last-good --if-exists replace --keep-newer --context prod"]))]
     Stream(Box<RestoreStream>),
     /// Restore the streams of an account backup, upstreams before their mirrors
@@ -174,7 +176,7 @@ pub(crate) enum Restore {
 pub(crate) struct RestoreStream {
     /// Directory of the backup, or its archive file; with --repo, the name of the stream, such as ORDERS or shop/ORDERS
     pub directory: PathBuf,
-    /// New name of the stream; its subjects stay the same
+    /// New name of the stream; its subjects stay the same, and its sources are removed
     #[arg(long, value_name = "NAME")]
     pub rename: Option<String>,
     /// File with the stream configuration as JSON [default: the one in the backup]
@@ -272,13 +274,15 @@ pub(crate) struct RestoreArgs {
     /// With --if-exists replace, keep the settings, messages and consumers of the existing stream, and add what it lacks
     ///
     /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Its
-    /// consumers do not repeat finished work, unless they were created again too. What does not fit is left out, with exit code 12.
+    /// consumers receive every restored message that they had not acknowledged at the backup, so they can repeat work. What does not fit is left out, with exit code 12.
     #[arg(long)]
     pub keep_newer: bool,
     #[command(flatten)]
     pub tally: TallyArgs,
     #[command(flatten)]
     pub drill_backup: DrillBackupArgs,
+    #[command(flatten)]
+    pub allow: Allow,
     /// Directory for the replaced stream [default: a new one next to the backup; with --repo, in the current directory]
     #[arg(long, value_name = "DIR")]
     pub keep_old: Option<PathBuf>,

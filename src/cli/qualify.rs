@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::error::{ContextKind, ContextValue};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_compare::{Feature, Features};
 
 use super::connect::Connect;

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use lifeboat_repository::Moment;
+use lifeboat_repository::internal::Moment;
 use time::OffsetDateTime;
 
 use super::offline::MessageSelection;
 use super::repo::moment;
-use super::{Connect, FromRepo, Output};
+use super::{Allow, Connect, FromRepo, Output};
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreConsumer {
@@ -42,6 +42,8 @@ pub(crate) struct RestoreConsumer {
     #[command(flatten)]
     pub drill_backup: DrillBackupArgs,
     #[command(flatten)]
+    pub allow: Allow,
+    #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
     pub source: FromRepo,
@@ -72,6 +74,8 @@ pub(crate) struct RestoreValues {
     pub dry_run: bool,
     #[command(flatten)]
     pub drill_backup: DrillBackupArgs,
+    #[command(flatten)]
+    pub allow: Allow,
     #[command(flatten)]
     pub output: Output,
     #[command(flatten)]
@@ -106,6 +110,8 @@ pub(crate) struct Republish {
     pub tally: TallyArgs,
     #[command(flatten)]
     pub drill_backup: DrillBackupArgs,
+    #[command(flatten)]
+    pub allow: Allow,
     #[command(flatten)]
     pub output: Output,
     #[command(flatten)]

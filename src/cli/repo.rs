@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
-use lifeboat_repository::Moment;
+use lifeboat_repository::internal::Moment;
+use time::OffsetDateTime;
 
 use super::period::Period;
 use super::shared::{directory, pattern};
-use super::{EXIT_CODES, Names, Output};
+use super::{Allow, EXIT_CODES, Names, Output};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -84,6 +85,8 @@ pub(crate) struct RepoExport {
     #[command(flatten)]
     pub names: Names,
     #[command(flatten)]
+    pub allow: Allow,
+    #[command(flatten)]
     pub output: Output,
 }
 
@@ -117,6 +120,8 @@ pub(crate) struct RepoPrune {
     /// that are held before undecided removals of these streams are released too.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub forget: Vec<glob::Pattern>,
+    #[command(flatten)]
+    pub allow: Allow,
     /// Print what would be removed
     #[arg(long)]
     pub dry_run: bool,
@@ -194,8 +199,8 @@ pub(crate) struct FromRepo {
     pub repo: Option<String>,
     /// Use the last point before this time: 2026-12-24T14:05Z, `10m ago`, the number of a point, `latest` or `last-good`
     ///
-    /// By default it is the newest point. After a stream was deleted, wiped, created again, restored or emptied, --at is
-    /// required, except for `restore test`, which then uses `last-good`. That gives each stream its state before its incident.
+    /// By default it is the newest point. While a stream has an open incident, a restore requires --at, and --keep-newer and
+    /// `republish` use `last-good`. That gives each stream its state before its incident, and is refused if a stream has several.
     /// A time without a zone is in UTC.
     #[arg(long, value_name = "TIME", requires = "repo", value_parser = moment)]
     pub at: Option<Moment>,
@@ -207,9 +212,26 @@ pub(crate) struct FromRepo {
     pub work_dir: Option<PathBuf>,
 }
 
-pub(super) fn moment(text: &str) -> Result<Moment, String> {
-    let period = |error| Period::parse(text.trim()).ok_or(error);
-    (text.parse()).or_else(|error| period(error).map(|period| Moment::Time(period.start)))
+/// Parses `latest`, `last-good`, the number of a point, a time, or a duration such as `10m ago`.
+pub(crate) fn moment(text: &str) -> Result<Moment, &'static str> {
+    let text = text.trim();
+    match &*text.to_ascii_lowercase() {
+        "latest" | "now" => return Ok(Moment::Latest),
+        "last-good" => return Ok(Moment::LastGood),
+        _ => {}
+    }
+    if let Ok(number) = text.parse() {
+        return Ok(Moment::Point(number));
+    }
+    if let Some(period) = Period::parse(text) {
+        return Ok(Moment::Time(period.start));
+    }
+    let age = humantime::parse_duration(text.strip_suffix("ago").unwrap_or(text).trim()).ok();
+    let time = age.and_then(|age| OffsetDateTime::now_utc().checked_sub(age.try_into().ok()?));
+    time.map(Moment::Time).ok_or(
+        "expected a time with its zone, such as 2026-12-24T14:05:00Z or 2026-12-24T15:05+01:00; a duration, such \
+         as 10m; the number of a point; `latest`; or `last-good`",
+    )
 }
 
 fn listen_address(text: &str) -> Result<SocketAddr, String> {
@@ -231,5 +253,33 @@ fn interval(text: &str) -> Result<Duration, String> {
     match interval < MIN_INTERVAL {
         true => Err(format!("the shortest interval is {MIN_INTERVAL:?}")),
         false => Ok(interval),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use time::macros::datetime;
+
+    use super::*;
+
+    #[test]
+    fn a_moment_is_a_time_a_number_or_an_age() {
+        let time = Ok(Moment::Time(datetime!(2026-12-24 14:05 UTC)));
+        for text in [
+            "2026-12-24T14:05:00Z",
+            "2026-12-24 15:05:00+01:00",
+            "2026-12-24T14:05Z",
+            "2026-12-24T15:05+01:00",
+            "2026-12-24 14:05",
+        ] {
+            assert_eq!(moment(text), time, "{text}");
+        }
+        assert_eq!(moment("42"), Ok(Moment::Point(42)));
+        assert!(
+            matches!(moment("10m ago"), Ok(Moment::Time(time)) if time < OffsetDateTime::now_utc())
+        );
+        for text in ["", "14:05", "99999999years", "ääääääääääääääää"] {
+            assert!(moment(text).is_err(), "{text}");
+        }
     }
 }

@@ -1,9 +1,11 @@
 //! Arguments of `drill service`.
 
+use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::error::{ContextKind, ContextValue};
 use clap::{ArgGroup, Args, ValueEnum};
 
 use super::{Reports, ServerArgs};
@@ -29,7 +31,7 @@ pub(crate) struct DrillService {
     #[arg(long, value_name = "COMMAND", value_parser = command)]
     pub work: Option<String>,
     /// Put a proxy before a database or an HTTP service, and pass its address in the variable NAME; can be repeated
-    #[arg(long, value_name = "NAME=HOST:PORT", value_parser = dependency)]
+    #[arg(long, value_name = "NAME=HOST:PORT", value_parser = DependencyParser)]
     pub dependency: Vec<Dependency>,
     /// How often the work of each order has to be done
     #[arg(long, value_enum, default_value = "at-least-once")]
@@ -102,6 +104,40 @@ fn template(text: &str) -> Result<OrderTemplate, String> {
     OrderTemplate::new(subject, payload).map_err(|error| error.to_string())
 }
 
+/// Unlike a function, it words the whole error. That of clap would repeat the password of a URL.
+#[derive(Clone)]
+struct DependencyParser;
+
+impl TypedValueParser for DependencyParser {
+    type Value = Dependency;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        argument: Option<&clap::Arg>,
+        value: &OsStr,
+    ) -> Result<Dependency, clap::Error> {
+        dependency
+            .parse_ref(command, argument, value)
+            .map_err(|mut error| {
+                let shown = ContextValue::String(without_login(&value.to_string_lossy()));
+                error.insert(ContextKind::InvalidValue, shown);
+                error
+            })
+    }
+}
+
+/// A connection string can have its password anywhere, so only the name of the variable stays.
+fn without_login(text: &str) -> String {
+    match text.split_once('=') {
+        Some((name, address)) if !name.contains(':') && address.contains(['@', '=']) => {
+            format!("{name}=***")
+        }
+        Some(_) | None if text.contains(['@', '?']) => String::from("***"),
+        Some(_) | None => text.to_owned(),
+    }
+}
+
 fn dependency(text: &str) -> Result<Dependency, String> {
     let (name, address) = text
         .split_once('=')
@@ -117,7 +153,7 @@ fn duration(text: &str) -> Result<Duration, &'static str> {
     duration.ok_or("expected a duration from 1s to 1h, such as 30s or 3m")
 }
 
-fn faults() -> impl clap::builder::TypedValueParser<Value = ServiceDrill> {
+fn faults() -> impl TypedValueParser<Value = ServiceDrill> {
     let names = ServiceDrill::ALL.map(ServiceDrill::name);
     PossibleValuesParser::new(names).try_map(|name| {
         let mut drills = ServiceDrill::ALL.into_iter();

@@ -4,6 +4,20 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
+use lifeboat_archive::internal::model::finding::{Allowance, Allowances};
+
+#[derive(Debug, Args)]
+pub(crate) struct Allow {
+    /// Accept a finding by the name that the output shows, for all streams or as NAME:STREAM; can be repeated
+    #[arg(long, value_name = "NAME")]
+    allow: Vec<Allowance>,
+}
+
+impl Allow {
+    pub(crate) fn allowances(&self) -> Allowances {
+        Allowances(self.allow.clone())
+    }
+}
 
 #[derive(Debug, Args)]
 pub struct Names {
@@ -18,7 +32,7 @@ pub struct Names {
 /// Parses a directory to write. The address of a bucket would become a local path.
 pub(super) fn directory() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| {
-        match lifeboat_repository::is_bucket(&path.to_string_lossy()) {
+        match lifeboat_repository::internal::is_bucket(&path.to_string_lossy()) {
             true => Err("expected a local directory; for a bucket, use --repo"),
             false => Ok(path),
         }
@@ -37,7 +51,7 @@ pub(super) fn dismissal(text: &str) -> Result<glob::Pattern, String> {
         .is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
     // The machine that took the backup can have another time.
     let latest = time::OffsetDateTime::now_utc() + time::Duration::hours(1);
-    match lifeboat_archive::model::parse_time_ns(time) {
+    match lifeboat_archive::internal::model::parse_time_ns(time) {
         None if is_date => {
             return Err(String::from(
                 "the time after @ needs a date, a time and a zone, such as ORDERS@2026-03-01T02:00:00Z",

@@ -77,13 +77,15 @@ pub(crate) struct Triage {
     ///
     /// `lifeboat accept` records that for good. shop/ORDERS@TIME ignores only the backups of the stream up to that time, so later
     /// losses are still reported.
-    #[arg(long = "accept", alias = "dismiss", value_name = "PATTERN", value_parser = dismissal)]
+    #[arg(long = "accept", value_name = "PATTERN", value_parser = dismissal)]
     pub dismiss: Vec<glob::Pattern>,
     /// Do not report the messages and consumers that clients delete from these streams; can be repeated
     ///
     /// That includes a purge of all messages. A stream that is gone, wiped or rolled back is still reported.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub allow_deletions: Vec<glob::Pattern>,
+    #[command(flatten)]
+    pub allow: super::Allow,
     /// File with private keys of an encrypted repository, for the restores of the plan; can be repeated
     #[arg(long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,

@@ -1,5 +1,6 @@
 //! Combines options, environment variables and `nats` contexts into connection settings.
 
+use std::collections::BTreeSet;
 use std::env;
 
 use super::Failure;
@@ -7,7 +8,7 @@ use super::output::report_notes;
 use crate::cli::{Connect, SystemLogin};
 use crate::environment::DrillServers;
 use crate::exit::Exit;
-use lifeboat_engine::jetstream::{
+use lifeboat_engine::internal::jetstream::{
     ConnectSettings, Connection, KeyFile, Login, read_context, read_key_file, read_secret,
     selected_context,
 };
@@ -31,10 +32,8 @@ pub(super) fn context_name(connect: &Connect) -> Option<String> {
 pub(super) async fn open(connect: &Connect) -> Result<Connection, Failure> {
     report_ignored_proxy();
     let settings = settings(connect)?;
-    Ok(match context_name(connect) {
-        Some(context) => Connection::open_with_context(&settings, &context).await?,
-        None => Connection::open(&settings).await?,
-    })
+    let connection = Connection::open(&settings).await?;
+    Ok(connection.with_context(context_name(connect).as_deref()))
 }
 
 /// Returns the settings of a second connection, as a user of the system account. It uses its own context, or the
@@ -80,6 +79,7 @@ pub(super) fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
     let mut token = settings.take_additional_token();
     let has_login = |servers: &[String]| servers.iter().any(|server| server.contains('@'));
     if !servers.is_empty() {
+        check_variable_agrees(connect, &settings, &servers)?;
         if has_login(&servers) {
             (settings.login, token) = (Login::None, None);
         }
@@ -108,6 +108,45 @@ pub(super) fn settings(connect: &Connect) -> Result<ConnectSettings, Failure> {
     settings.timeout = connect.timeout.or(settings.timeout);
     check_within_drill(&settings)?;
     Ok(settings)
+}
+
+/// A shell can still have the `NATS_URL` of staging while its user names the context of production. Staging would then get
+/// the login of production, and be saved or restored in its place.
+fn check_variable_agrees(
+    connect: &Connect,
+    context: &ConnectSettings,
+    servers: &[String],
+) -> Result<(), Failure> {
+    let Some(name) = non_empty(connect.context.as_ref()) else {
+        return Ok(());
+    };
+    // A drill sets the variable on purpose, and `check_within_drill` restricts the servers.
+    let is_in_drill = DrillServers::from_env().is_some();
+    if !connect.has_inherited_servers() || context.servers.is_empty() || is_in_drill {
+        return Ok(());
+    }
+    let variable = ConnectSettings {
+        servers: servers.to_vec(),
+        ..ConnectSettings::default()
+    };
+    if distinct_endpoints(&variable).is_subset(&distinct_endpoints(context)) {
+        return Ok(());
+    }
+    Err(usage_error(format!(
+        "NATS_URL names {}, but the context {name} names {}; unset NATS_URL, or pass --server to use the context \
+         with other servers",
+        variable.redacted_servers(),
+        context.redacted_servers()
+    )))
+}
+
+/// Returns each host and port in one spelling.
+fn distinct_endpoints(settings: &ConnectSettings) -> BTreeSet<String> {
+    let spell = |(host, port): (String, u16)| match host.to_lowercase().as_str() {
+        "localhost" => format!("127.0.0.1:{port}"),
+        host => format!("{host}:{port}"),
+    };
+    settings.endpoints().into_iter().map(spell).collect()
 }
 
 /// A command that a drill has started must not reach other servers, which may be production.

@@ -6,7 +6,7 @@ use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
 
 use lifeboat_harness::{BinaryError, Error as HarnessError};
 use lifeboat_kubernetes::Error as KubernetesError;
-use lifeboat_repository::RepositoryError;
+use lifeboat_repository::internal::RepositoryError;
 use tokio::task::JoinError;
 
 use crate::drill::DrillError;
@@ -15,12 +15,12 @@ use crate::html_report::HtmlReportError;
 use crate::lab::{ClientError, RuntimeDirError, ServeError};
 use crate::restore_test::RestoreTestError;
 use crate::spec::Diagnostic;
-use lifeboat_archive::ArchiveError;
-use lifeboat_archive::offline::OfflineError;
+use lifeboat_archive::internal::ArchiveError;
+use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_check::compat::remarks::is_about_newer_format;
 use lifeboat_check::format::NewerFormat;
-use lifeboat_engine::backup::BackupError;
-use lifeboat_engine::jetstream::{ContextError, RequestError};
+use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_engine::internal::jetstream::{ContextError, RequestError};
 
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -238,7 +238,9 @@ pub(super) fn worst_exit(exits: impl IntoIterator<Item = Exit>) -> Exit {
 }
 
 pub(super) fn exit_of_request(error: &RequestError) -> Exit {
-    if error.is_rejection() {
+    if matches!(error, RequestError::InvalidSettings(_)) {
+        Exit::Usage
+    } else if error.is_rejection() {
         Exit::Refused
     } else {
         Exit::NotReady

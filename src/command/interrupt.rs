@@ -1,17 +1,23 @@
 //! Ends commands after a signal, or when the server stays unreachable.
 
+use std::thread;
 use std::time::Duration;
 
 use lifeboat_wait::pause_for;
+use tokio::runtime::Handle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
 
 use super::failure::Failure;
+use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::backup::{BackupError, IfExists};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::backup::{BackupError, IfExists};
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// How long a command may clean up after SIGTERM. Service managers send SIGKILL soon after.
 const CLEANUP_TIMEOUT: Duration = Duration::from_millis(1600);
+/// The stack size of a main thread.
+const STACK_BYTES: usize = 8 << 20;
 
 /// What an interrupted command still has to do.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,6 +82,32 @@ pub(super) async fn unless<T>(
         result = Box::pin(work) => result,
         () = interrupted => Err(Failure::from(BackupError::Interrupted)),
     }
+}
+
+/// Runs work that can compute for long without an `await`, where it would not notice a signal.
+///
+/// After an interruption, the work is dropped at its next `await`. If it reaches none in time, it ends with the process.
+pub(super) async fn run_on_own_thread<Work: Future<Output = Result<Exit, Failure>>>(
+    start: impl FnOnce() -> Work + Send + 'static,
+) -> Result<Exit, Failure> {
+    let (for_work, for_wait) = (interruption(), interruption());
+    let (sender, receiver) = oneshot::channel();
+    let runtime = Handle::current();
+    thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(move || {
+            let _sent = sender.send(runtime.block_on(unless(for_work, start())));
+        })?;
+    let deadline = async {
+        for_wait.await;
+        pause_for(CLEANUP_TIMEOUT).await;
+    };
+    let outcome = async {
+        receiver
+            .await
+            .map_err(|_| Failure::new(Exit::Unexpected, "the command has panicked"))?
+    };
+    unless(deadline, outcome).await
 }
 
 /// Waits for Ctrl-C or SIGTERM. Signals count from the call on, not from the first poll.

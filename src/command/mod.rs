@@ -5,6 +5,7 @@ mod audit;
 mod backup;
 mod beside;
 mod completions;
+mod conclusion;
 mod config;
 mod connect;
 mod drill;
@@ -15,6 +16,7 @@ mod files;
 mod interrupt;
 mod lab;
 mod offline;
+mod other_account;
 mod output;
 mod paths;
 mod repo;
@@ -37,16 +39,16 @@ use std::time::Duration;
 
 pub(crate) use failure::Failure;
 use failure::{exit_of_backup, exit_of_request, worst_exit};
-use interrupt::{interruption, unless};
+use interrupt::{interruption, run_on_own_thread, unless};
 
 use crate::cli::{
     Backup, Cli, Command, Config, Drill, Lab, Maintain, Names, Restore, Servers, first_steps,
 };
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::remove_unfinished;
-use lifeboat_engine::backup::BucketKind;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::offline::remove_unfinished;
+use lifeboat_engine::internal::backup::BucketKind;
 
 type Outcome = Result<Exit, Failure>;
 
@@ -59,8 +61,8 @@ const THREADS_END_WITHIN: Duration = Duration::from_millis(200);
 ///
 /// # Errors
 /// If the threads can't be started.
-pub fn run(cli: Cli) -> io::Result<Exit> {
-    lifeboat_archive::release::set_commit(env!("BUILT_COMMIT"));
+pub(crate) fn run(cli: Cli) -> io::Result<Exit> {
+    lifeboat_archive::internal::release::set_commit(env!("BUILT_COMMIT"));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
@@ -103,6 +105,10 @@ async fn dispatch(command: Command) -> Outcome {
     match command {
         Command::Drill(Drill::Run(options)) => Box::pin(drill::run::run(options)).await,
         Command::Drill(Drill::Explore(options)) => Box::pin(drill::explore::run(options)).await,
+        Command::Drill(Drill::Init(options)) => drill::init::run(*options).await,
+        Command::Drill(drill @ (Drill::Check { .. } | Drill::List { .. } | Drill::Show { .. })) => {
+            run_on_own_thread(move || run_drills(drill)).await
+        }
         Command::Drill(drill) => Box::pin(unless_interrupted(run_drills(drill))).await,
         Command::Qualify(options) => {
             Box::pin(unless_interrupted(drill::qualify::run(*options))).await
@@ -212,7 +218,6 @@ async fn run_drills(drill: Drill) -> Outcome {
 
 async fn run_maintenance(command: Maintain) -> Outcome {
     match command {
-        Maintain::Docs(options) => drill::docs::run(&options),
         Maintain::Merge(options) => drill::merge::any_runs(&options),
         Maintain::NegativeControl(options) => drill::negative_control::run(options).await,
     }

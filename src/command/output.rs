@@ -1,11 +1,11 @@
 //! The output that the commands have in common.
 
+use lifeboat_archive::internal::model::finding::{Findings, Kind};
 use serde::Serialize;
 use serde_json::Value;
 
 use super::Failure;
 use crate::cli::Output;
-use crate::exit::Exit;
 use crate::ui;
 
 /// Enables JSON events if they are requested. Returns whether progress can be drawn.
@@ -29,18 +29,6 @@ pub(super) fn print_result<T: Serialize>(
     Ok(ui::print(&result)?)
 }
 
-/// Reports what is missing from a backup. Returns the exit code.
-pub(super) fn report_missing(missing: &[String]) -> Exit {
-    for part in missing {
-        ui::status(&format!("incomplete: {part}"));
-    }
-    if missing.is_empty() {
-        Exit::Done
-    } else {
-        Exit::Incomplete
-    }
-}
-
 pub(super) fn report_notes(notes: &[String]) {
     for note in notes {
         ui::status(&format!("note: {note}"));
@@ -51,4 +39,11 @@ pub(super) fn report_notes(notes: &[String]) {
 pub(super) fn with_notes(mut result: Value, notes: &[String]) -> Value {
     result["notes"] = Value::from(notes);
     result
+}
+
+/// Adds the sentences of findings to the JSON object of a result, as `missing` and `notes`.
+pub(super) fn with_sentences(mut result: Value, findings: &Findings) -> Value {
+    result["missing"] = Value::from(findings.texts(Kind::Incomplete));
+    let notes = [Kind::Information, Kind::Unchecked].map(|kind| findings.texts(kind));
+    with_notes(result, &notes.concat())
 }

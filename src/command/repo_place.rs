@@ -1,10 +1,10 @@
 //! Finds the repository of an account inside that of its system, so that one location works for every command.
 
-use lifeboat_repository::{Moment, Repository, RepositoryError, SystemRepository};
+use lifeboat_repository::internal::{Moment, Repository, RepositoryError, SystemRepository};
 
 use super::Failure;
 use crate::exit::Exit;
-use lifeboat_archive::model::Origin;
+use lifeboat_archive::internal::model::Origin;
 
 /// The most accounts that an error names.
 const MAX_NAMED: usize = 10;

@@ -1,29 +1,26 @@
 //! The backup that a command reads: a directory, or a point of a repository, which is exported first.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+mod exported;
 
-use lifeboat_repository::{
-    Catalog, Export, ExportOptions, Identities, Moment, Point, Repository, Scratch, SystemExport,
-};
-use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+
+use lifeboat_repository::internal::{Purpose, Scratch, SystemExport};
+use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::Failure;
-use super::repo_place::{StreamPlace, open_system};
+use super::repo_place::StreamPlace;
 use crate::cli::FromRepo;
 use crate::environment::DrillServers;
 use crate::exit::Exit;
-use crate::report::{moments_text, system_point_json, system_point_text};
+use crate::report::system_point_json;
 use crate::ui;
-use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_engine::internal::jetstream::Connection;
 
-/// A backup that keeps running adds a point at least twice in this time.
-const MAX_PAUSE: Duration = Duration::from_secs(600);
-/// The label of an incident from before which a stream is taken. Nothing is restored yet when it is printed.
-const TO_UNDO: &str = "to undo";
+pub(super) use exported::{Exported, export_system, work_directory};
 
 /// An ordinary backup. An exported one is removed when this is dropped.
 pub(super) struct Source {
@@ -31,19 +28,22 @@ pub(super) struct Source {
     exported: Option<Exported>,
     system: Option<SystemExport>,
     scratch: Option<Scratch>,
-}
-
-/// A point that was exported.
-pub(super) struct Exported {
-    location: String,
-    moment: Option<Moment>,
-    point: Point,
-    pub(super) export: Export,
+    /// Whether the path is that of one stream in an exported account.
+    is_stream: bool,
 }
 
 impl Source {
-    /// Opens the backup of an account.
+    /// Opens the backup of an account for a restore.
     pub(super) async fn of_account(
+        directory: Option<&Path>,
+        from: &FromRepo,
+        names: &NameFilter,
+    ) -> Result<Self, Failure> {
+        Self::of_account_for(Purpose::Restore, directory, from, names).await
+    }
+
+    pub(super) async fn of_account_for(
+        purpose: Purpose,
         directory: Option<&Path>,
         from: &FromRepo,
         names: &NameFilter,
@@ -61,15 +61,16 @@ impl Source {
                 exported: None,
                 system: None,
                 scratch: None,
+                is_stream: false,
             });
         }
         let scratch = Scratch::for_transient_backups(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
-        let exported = Exported::write(from, names, &path).await?;
+        let exported = Exported::write(purpose, from, names, &path).await?;
         if exported.export.streams.is_empty() {
             let text = format!(
                 "point {} has no streams; `lifeboat repo list` shows the earlier points",
-                exported.point.number
+                exported.choice.point.number
             );
             return Err(Failure::new(Exit::Usage, text));
         }
@@ -79,11 +80,21 @@ impl Source {
             exported,
             system: None,
             scratch: Some(scratch),
+            is_stream: false,
         })
     }
 
-    /// Opens the backup of a system.
+    /// Opens the backup of a system for a restore.
     pub(super) async fn of_system(
+        directory: Option<&Path>,
+        from: &FromRepo,
+        filter: &SystemFilter,
+    ) -> Result<Self, Failure> {
+        Self::of_system_for(Purpose::Restore, directory, from, filter).await
+    }
+
+    pub(super) async fn of_system_for(
+        purpose: Purpose,
         directory: Option<&Path>,
         from: &FromRepo,
         filter: &SystemFilter,
@@ -93,17 +104,26 @@ impl Source {
         }
         let scratch = Scratch::for_transient_backups(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
-        let system = Some(export_system(from, filter, &path).await?);
+        let system = Some(export_system(purpose, from, filter, &path).await?);
         Ok(Self {
             path,
             exported: None,
             system,
             scratch: Some(scratch),
+            is_stream: false,
         })
     }
 
-    /// Opens the backup of a stream. With a repository, `argument` is the name of the stream.
+    /// Opens the backup of a stream for a restore. With a repository, `argument` is the name of the stream.
     pub(super) async fn of_stream(argument: &Path, from: &FromRepo) -> Result<Self, Failure> {
+        Self::of_stream_for(Purpose::Restore, argument, from).await
+    }
+
+    pub(super) async fn of_stream_for(
+        purpose: Purpose,
+        argument: &Path,
+        from: &FromRepo,
+    ) -> Result<Self, Failure> {
         if from.repo.is_none() {
             return Self::of_account(Some(argument), from, &NameFilter::default()).await;
         }
@@ -114,9 +134,37 @@ impl Source {
             at: place.moment,
             ..from.clone()
         };
-        let mut source = Self::of_account(None, &from, &only_stream(&place.stream)?).await?;
+        let mut source =
+            Self::of_account_for(purpose, None, &from, &only_stream(&place.stream)?).await?;
         source.path.push(place.stream);
+        source.is_stream = true;
         Ok(source)
+    }
+
+    /// Returns what a point lacks, as far as the files at the path do not record that.
+    pub(super) fn findings(&self) -> Findings {
+        let of_account = self
+            .exported
+            .iter()
+            .flat_map(|exported| &exported.export.missing);
+        let of_system = self.system.iter().flat_map(|system| &system.missing);
+        let unrecorded = of_account.chain(of_system).filter(|finding| {
+            finding.topic == topics::UNSELECTED_STREAM
+                || (self.is_stream && finding.topic == topics::OUTDATED_STREAM)
+        });
+        unrecorded.cloned().collect()
+    }
+
+    /// Returns the findings of the source, and what the running streams lack too. Call it before they are changed.
+    pub(super) async fn findings_beside(
+        &self,
+        connection: &Connection,
+    ) -> Result<Findings, Failure> {
+        let mut findings = self.findings();
+        if let Some(exported) = &self.exported {
+            findings.extend(exported.find_later_messages(connection).await?);
+        }
+        Ok(findings)
     }
 
     /// Returns the ack floor that the point of a single stream has recorded for a consumer.
@@ -176,152 +224,9 @@ impl Source {
     }
 }
 
-impl Exported {
-    /// Exports the point that the arguments select.
-    pub(super) async fn write(
-        from: &FromRepo,
-        names: &NameFilter,
-        target: &Path,
-    ) -> Result<Self, Failure> {
-        let location = from.repo.clone().unwrap_or_default();
-        let repository = Repository::open(&location).await?;
-        let options = export_options(from)?;
-        let catalog = repository.catalog().await?;
-        let point = catalog.choose(from.at, names).await?;
-        announce_choice(&catalog, (from.at, &point), names).await?;
-        let export = Box::pin(repository.export(&point, names, target, &options)).await?;
-        Ok(Self {
-            location,
-            moment: from.at,
-            point,
-            export,
-        })
-    }
-
-    pub(super) fn text(&self) -> String {
-        // That choice has the number of the newest point, although its streams come from earlier ones.
-        let choice = if self.moment == Some(Moment::LastGood) {
-            String::from("last good state")
-        } else {
-            format!("point {}", self.point.number)
-        };
-        moments_text(&self.location, &choice, &self.export.streams)
-    }
-
-    pub(super) fn json(&self) -> Value {
-        json!({ "repository": self.location, "number": self.point.number, "origin": self.point.origin, "streams": self.export.streams })
-    }
-}
-
-fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
-    let mut options = ExportOptions::default();
-    options.work_directory = work_directory(from.work_dir.as_deref());
-    for path in &from.identity {
-        let is_input = path.as_os_str() == "-";
-        let path = if is_input {
-            Path::new("/dev/stdin")
-        } else {
-            path
-        };
-        options.identities.append(Identities::read(path)?);
-    }
-    Ok(options)
-}
-
-/// Exports the point of a system that the arguments select, and names it.
-pub(super) async fn export_system(
-    from: &FromRepo,
-    filter: &SystemFilter,
-    target: &Path,
-) -> Result<SystemExport, Failure> {
-    let repository = open_system(from.repo.as_deref().unwrap_or_default()).await?;
-    let export = repository
-        .export(from.at, filter, target, &export_options(from)?)
-        .await?;
-    if from.at == Some(Moment::LastGood) && !export.incidents.is_empty() {
-        announce_last_good(&export);
-    } else {
-        ui::status(&system_point_text(&export.point));
-    }
-    let label = if from.at == Some(Moment::LastGood) {
-        TO_UNDO
-    } else {
-        "warning"
-    };
-    let accounts = repository.accounts(&export.point);
-    for (account, incident) in &export.incidents {
-        let own = accounts.iter().find(|(_, name, _)| name == account);
-        let incident = incident.describe(own.map(|(.., location)| &**location));
-        ui::status(&format!("{label}: account {account}: {incident}"));
-    }
-    Ok(export)
-}
-
-/// Names the streams that do not come from the newest point.
-fn announce_last_good(export: &SystemExport) {
-    let mut streams = BTreeMap::new();
-    for (account, incident) in &export.incidents {
-        let exported = export
-            .accounts
-            .get(account)
-            .and_then(|export| export.streams.get(&incident.stream));
-        streams.extend(
-            exported.map(|stream| (format!("{account}/{}", incident.stream), stream.clone())),
-        );
-    }
-    let others = format!(
-        "the system, whose other streams are those of point {}",
-        export.point.number
-    );
-    moments_text(&others, "last good state", &streams)
-        .lines()
-        .for_each(ui::status);
-}
-
-/// Says how a point differs from what the user may expect of a moment.
-async fn announce_choice(
-    catalog: &Catalog,
-    (moment, point): (Option<Moment>, &Point),
-    names: &NameFilter,
-) -> Result<(), Failure> {
-    if let Some(Moment::Time(time)) = moment {
-        let (moment, age) = (
-            Moment::Time(time.truncate_to_second()),
-            time - point.ended_at,
-        );
-        let age = Duration::from_secs(age.whole_seconds().unsigned_abs());
-        let label = if age > MAX_PAUSE { "warning" } else { "note" };
-        ui::status(&format!(
-            "{label}: --at is {moment}; point {} is the last before, and {} older",
-            point.number,
-            humantime::format_duration(age)
-        ));
-    }
-    let mut incidents = catalog.incidents().await?;
-    incidents.retain(|one| names.matches(&one.stream));
-    let to_undo = match moment {
-        Some(Moment::LastGood) => catalog.incidents_to_undo(names).await?,
-        _ => Vec::new(),
-    };
-    for incident in incidents.iter().filter(|one| one.point <= point.number) {
-        let label = if to_undo.contains(incident) {
-            TO_UNDO
-        } else {
-            "warning"
-        };
-        ui::status(&format!("{label}: {incident}"));
-    }
-
-    Ok(())
-}
-
 /// Returns where a command leaves files for the user. The script of a confined drill may not write to its current directory.
 pub(super) fn lasting_directory() -> PathBuf {
     DrillServers::writable_directory().unwrap_or_else(|| PathBuf::from("."))
-}
-
-pub(super) fn work_directory(chosen: Option<&Path>) -> PathBuf {
-    chosen.map_or_else(std::env::temp_dir, Path::to_owned)
 }
 
 /// Returns the filter that selects one stream.

@@ -3,8 +3,10 @@
 use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use lifeboat_archive::internal::files;
 use tempfile::{Builder, NamedTempFile};
 
 use super::Failure;
@@ -56,23 +58,23 @@ impl ReportFiles {
 }
 
 /// A file of metrics, if one was requested. Collectors may read it at any time, so it is replaced atomically.
-pub(super) struct MetricsFile(Option<(NamedTempFile, PathBuf)>);
+pub(super) struct MetricsFile(Option<PathBuf>);
 
 impl MetricsFile {
+    /// Checks that the file can be written.
     pub(super) fn create(path: Option<&Path>) -> Result<Self, Failure> {
-        let file = path.map(|path| Ok::<_, Failure>((temp_file_next_to(path)?, path.to_owned())));
-        Ok(Self(file.transpose()?))
+        path.map(temp_file_next_to).transpose()?;
+        Ok(Self(path.map(Path::to_owned)))
     }
 
-    /// Writes the metrics, and gives the file its name.
     pub(super) fn write(
         self,
         metrics: impl FnOnce() -> Result<String, fmt::Error>,
     ) -> Result<(), Failure> {
-        let Some((file, path)) = self.0 else {
+        let Some(path) = self.0 else {
             return Ok(());
         };
-        persist(file, &path, &metrics()?)
+        write_atomically(&path, &metrics()?)
     }
 }
 
@@ -90,16 +92,8 @@ fn open(path: &Path, options: &mut OpenOptions) -> Result<File, Failure> {
 
 /// Writes a file atomically: readers find either the old content or all of the new content.
 pub(super) fn write_atomically(path: &Path, text: &str) -> Result<(), Failure> {
-    persist(temp_file_next_to(path)?, path, text)
-}
-
-fn persist(mut file: NamedTempFile, path: &Path, text: &str) -> Result<(), Failure> {
-    file.write_all(text.as_bytes())
-        .and_then(|()| file.as_file().set_permissions(report_mode()))
-        .map_err(|error| write_error(path, &error))?;
-    file.persist(path)
-        .map_err(|error| write_error(path, &error.error))?;
-    Ok(())
+    files::write_atomically(path, text.as_bytes(), report_mode().mode())
+        .map_err(|error| write_error(path, &error))
 }
 
 /// Creates a temporary file in the directory of a path.

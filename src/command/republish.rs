@@ -2,19 +2,21 @@
 
 use std::path::Path;
 
-use serde_json::json;
+use lifeboat_repository::internal::Purpose;
 
 use super::beside::Alternative;
+use super::conclusion::Conclusion;
 use super::drill_backups::refuse_backup_of_drill;
-use super::output::{print_result, report_missing, report_notes, start_output};
+use super::other_account::refuse_other_account;
+use super::output::start_output;
 use super::repo_source::{Source, work_directory};
 use super::tally::{Repairs, exit_of_tally};
 use super::{Outcome, connect, selection, worst_exit};
-use crate::cli::{Connect, DrillBackupArgs, FromRepo, Republish};
+use crate::cli::{Allow, Connect, DrillBackupArgs, FromRepo, Output, Republish};
 use crate::report::tally::{with_tally_json, with_tally_text};
-use crate::report::{republish_lacks, republish_notes, republish_text};
+use crate::report::{republish_findings, republish_json, republish_text};
 use crate::ui::TransferProgress;
-use lifeboat_engine::backup::{Republication, RepublishOptions, republish};
+use lifeboat_engine::internal::backup::{Republication, RepublishOptions, republish};
 
 /// What `republish` has in common with the restores of keys and objects.
 pub(super) struct Repair<'a> {
@@ -22,7 +24,8 @@ pub(super) struct Repair<'a> {
     pub(super) from: &'a FromRepo,
     pub(super) connect: &'a Connect,
     pub(super) drill_backup: &'a DrillBackupArgs,
-    pub(super) as_json: bool,
+    pub(super) allow: &'a Allow,
+    pub(super) output: &'a Output,
     pub(super) can_draw: bool,
     pub(super) ends_with_tally: bool,
 }
@@ -39,7 +42,8 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
         from: &arguments.source,
         connect: &arguments.connect,
         drill_backup: &arguments.drill_backup,
-        as_json: arguments.output.json,
+        allow: &arguments.allow,
+        output: &arguments.output,
         can_draw,
         ends_with_tally: !arguments.tally.no_tally && !arguments.dry_run,
     };
@@ -49,9 +53,11 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
 impl Repair<'_> {
     pub(super) async fn run(self, mut options: RepublishOptions) -> Outcome {
         let connection = connect::open(self.connect).await?;
-        let source = Source::of_stream(self.backup, self.from).await?;
+        let source = Source::of_stream_for(Purpose::Repair, self.backup, self.from).await?;
         refuse_backup_of_drill(&source, &connection, self.drill_backup).await?;
+        refuse_other_account(&source, &connection, &self.allow.allowances()).await?;
         source.announce(false)?;
+        let mut findings = source.findings_beside(&connection).await?;
         options.keep_old = source.keep_old(options.keep_old.as_deref());
 
         let repairs = Repairs::begin(&source);
@@ -77,13 +83,12 @@ impl Repair<'_> {
             let counting = counter.count_republication(&summary.stream, republication, &scratch);
             rows.push(counting.await);
         }
-        print_result(
-            self.as_json,
-            || with_tally_json(json!(summary), &rows),
+        findings.extend(republish_findings(&summary, &options));
+        let exit = Conclusion::new(&findings, &self.allow.allowances()).print(
+            self.output,
+            || with_tally_json(republish_json(&summary), &rows),
             || with_tally_text(republish_text(&summary, &options), &rows),
         )?;
-        report_notes(&republish_notes(&summary, &options));
-        let exit = report_missing(&republish_lacks(&summary, &options));
         Ok(source.exit(worst_exit([exit, exit_of_tally(&rows)])))
     }
 }

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lifeboat_repository::{
+use lifeboat_repository::internal::{
     Hold, Incident, IncidentKind, Moment, Repository, RepositoryError, StreamAtPoint,
 };
 
 use super::Failure;
 use super::offline::run_with_progress;
 use super::repo_place::{location_of, open_system};
-use lifeboat_archive::files::{is_repository, is_system_repository};
-use lifeboat_archive::model::{Identity, NameFilter, Origin};
-use lifeboat_archive::offline::OfflineError;
-use lifeboat_engine::audit::{
-    Absence, AbsenceKind, Backup, BackupContent, Confirmation, ConfirmationFile, Kind,
-    RejectedBackup, SavedAccount, Severity, SystemBackups, acceptance_of, find_backups_of,
+use lifeboat_archive::internal::files::{is_repository, is_system_repository};
+use lifeboat_archive::internal::model::{Identity, NameFilter, Origin};
+use lifeboat_archive::internal::offline::OfflineError;
+use lifeboat_engine::internal::audit::{
+    Absence, AbsenceKind, Backup, BackupContent, Confirmation, ConfirmationFile, Extent, Kind,
+    RejectedBackup, SavedAccount, SystemBackups, acceptance_of, find_backups_of,
 };
-use lifeboat_engine::backup::for_each_account;
+use lifeboat_engine::internal::backup::for_each_account;
 
 const LATE: &str = "it was not read in time; raise --time-limit";
 
@@ -164,7 +164,8 @@ async fn add_accounts(
             let point = repository.choose(None).await?;
             backups.add_system(
                 system,
-                (location.into(), Some(point.number)),
+                location.into(),
+                Some(point.number),
                 point.record.clone(),
             );
             Vec::from_iter(
@@ -248,9 +249,8 @@ async fn add_repository(
     saved.newest_points.insert(location.into(), point.number);
     saved.confirmations.extend(catalog.confirmations().cloned());
     (saved.encrypted).extend(repository.is_encrypted().then(|| location.into()));
-    saved
-        .holds
-        .extend(describe_holds(&catalog.largest_holds(&point), location));
+    let holds = catalog.largest_holds(&point);
+    saved.holds.extend(describe_holds(&holds, location));
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| names.matches(&one.stream));
     let add =
@@ -272,15 +272,16 @@ async fn add_repository(
         add(saved, &name, stream, at);
     }
     if use_of == Incidents::AreFindings {
-        saved
-            .incidents
-            .extend(absences_of_all(&incidents, location));
+        let absences = absences_of_all(&incidents, location);
+        saved.incidents.extend(absences);
         return Ok(());
     }
     // `last-good` goes back to the first incident of a stream, which can be one that was recovered from long ago.
     let firsts = catalog.incidents_to_undo(names).await?;
     incidents.sort_by_key(|one| std::cmp::Reverse(one.point));
-    incidents.retain(is_needed());
+    let (incidents, skipped): (Vec<_>, Vec<_>) = incidents.into_iter().partition(is_needed());
+    let skipped = skipped.into_iter().map(|incident| incident.stream);
+    saved.skipped_incidents.extend(skipped);
     for incident in &incidents {
         let at = moment_before(incident, &firsts);
         let before = async {
@@ -373,9 +374,14 @@ fn absences_of(incident: &Incident, location: &str) -> Vec<Absence> {
         );
         let mut absence = Absence::new(kind, stream, detail);
         if incident.is_severe() && incident.messages_before > 0 {
-            absence.severity = Severity::Critical;
+            absence.extent = absence.extent.max(Extent::Most);
         }
-        absences.push(absence);
+        let is_doubtful = !incident.is_severe() && incident.lost_messages == 0;
+        absences.push(if is_doubtful {
+            absence.doubted()
+        } else {
+            absence
+        });
     }
     absences
 }

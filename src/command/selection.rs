@@ -2,7 +2,7 @@
 
 use super::output::report_notes;
 use crate::cli::{MessageSelection, Period};
-use lifeboat_archive::offline::{MessageFilter, OfflineError};
+use lifeboat_archive::internal::offline::{MessageFilter, OfflineError};
 
 pub(super) fn filter(options: &MessageSelection) -> Result<MessageFilter, OfflineError> {
     let subjects = options.subject.iter().map(|subject| {

@@ -15,7 +15,7 @@ use super::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{server_json, server_text};
 use crate::ui::{self, TransferProgress};
-use lifeboat_engine::backup::Progress as _;
+use lifeboat_engine::internal::backup::Progress as _;
 
 pub(super) fn list(as_json: bool) -> Outcome {
     let request = ServerRequest::from_env()?;

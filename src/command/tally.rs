@@ -10,11 +10,11 @@ use super::worst_exit;
 use crate::exit::Exit;
 use crate::report::tally::TallyRow;
 use crate::ui;
-use lifeboat_engine::backup::{
+use lifeboat_engine::internal::backup::{
     AccountRestoreSummary, AccountTally, Beginning, Count, Lack, Republication, RestoreSummary,
     SavedSource, SourceKind, TallyRequest,
 };
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// A repair that has begun.
 #[derive(Clone, Copy)]

@@ -6,9 +6,9 @@ use super::output::report_notes;
 use super::{Failure, connect};
 use crate::cli::{AnyLogins, SystemConnect};
 use crate::exit::Exit;
-use lifeboat_engine::audit::SystemBackups;
-use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
-use lifeboat_engine::system::{Logins, SystemConnection};
+use lifeboat_engine::internal::audit::SystemBackups;
+use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
+use lifeboat_engine::internal::system::{Logins, SystemConnection};
 
 pub(super) enum Target {
     Account {

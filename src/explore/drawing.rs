@@ -3,6 +3,7 @@
 use fastrand::Rng;
 use lifeboat_harness::Runtime;
 use semver::Version;
+use serde_json::json;
 
 use super::Mode;
 use super::schedule::{Schedule, has_restore};
@@ -123,7 +124,7 @@ impl Schedule {
 fn memory_storage() -> Setting {
     Setting {
         table: Table::Config,
-        line: String::from(r#"storage = "memory""#),
+        fields: json!({ "storage": "memory" }),
     }
 }
 

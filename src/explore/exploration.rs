@@ -11,9 +11,9 @@ use super::finding::{ExploredDefect, Failure, Rate};
 use super::inconclusive::InconclusiveRuns;
 use super::known_drills::known_drill;
 use super::reduce::Reduction;
-use crate::artifacts::write_json;
 use crate::scenario::Catalog;
 use lifeboat_check::format::{check_format, with_format};
+use lifeboat_drill::internal::artifacts::write_json;
 
 /// The name of the file.
 pub(crate) const FILE: &str = "exploration.json";

@@ -5,10 +5,10 @@ use semver::Version;
 use super::faults::{faults, has_in_order};
 use super::features::{features, stream_features};
 use super::finding::Failure;
-use crate::history::LossScope;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::{Setup, StreamSpec};
+use lifeboat_check::history::LossScope;
 
 /// Finds a built-in drill that explains a failure: on this server version, the drill is known to have all of its findings,
 /// and the failure has the settings of the drill, and its faults in the same order.

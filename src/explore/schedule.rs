@@ -1,15 +1,16 @@
 //! Random drills: how they are written as scenario files, and simplified.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::faults::SUPPORTING_STEPS;
-use super::settings::{BUSY_WORKLOAD, Setting, Table, busy_workload, cluster_lines};
+use super::settings::{Setting, Table, busy_workload, needs_of_steps, with_settings};
 use crate::drill::SkipRule;
-use crate::scenario::{Source, load};
+use crate::scenario::{Document, Source, TypedStep};
+use crate::spec::notation::merge;
 use crate::spec::{ClusterPlan, Diagnostic, PlannedState, PlannedStep};
 use crate::steps::Step;
 
@@ -92,8 +93,11 @@ impl Schedule {
 
     /// Whether it corrupts the Raft files of the stream or of its consumers.
     pub(super) fn damages_raft_files(&self) -> bool {
-        let mut corruptions = self.steps.iter().filter(|step| step.name == "corrupt");
-        corruptions.any(|step| step.value.contains("raft "))
+        let mut parts = self
+            .steps
+            .iter()
+            .filter_map(|step| step.value["what"].as_str());
+        parts.any(|part| part.contains("raft "))
     }
 
     /// The names of the steps, in order.
@@ -116,7 +120,7 @@ impl Schedule {
         let mut settings = other
             .settings
             .iter()
-            .filter(|one| one.line != BUSY_WORKLOAD);
+            .filter(|setting| !setting.is_busy_workload());
         self.nodes >= other.nodes
             && (self.replicas > 1) == (other.replicas > 1)
             && settings.all(|setting| {
@@ -139,8 +143,8 @@ impl Schedule {
         });
         // After `recover`, the recovery only undoes the last update.
         let update = self.steps.iter().rposition(|step| step.name == "update");
-        let recovery = self.recovery().into_iter().map(|(name, _)| {
-            let need = update.filter(|_| name != "recover");
+        let recovery = self.recovery().into_iter().map(|step| {
+            let need = update.filter(|_| step.name() != "recover");
             SkipRule {
                 needs: need.map(|index| index + 1).into_iter().collect(),
                 must_succeed: true,
@@ -229,12 +233,12 @@ impl Schedule {
     /// Shrinks the cluster to the usual size. Faults of the removed nodes move to nodes that no step names.
     fn remove_additional_nodes(&mut self) {
         let kept = self.nodes.min(ClusterPlan::REPLICAS);
-        // Without the closing quote, so that it also matches the other names of a renamed node.
-        let quoted = |node: usize| format!("\"n{node}");
         let is_named = |node: &usize| {
-            self.steps
+            let mut values = self
+                .steps
                 .iter()
-                .any(|step| step.value.contains(&quoted(*node)))
+                .flat_map(|step| [&step.value["node"], &step.value["to"]]);
+            values.any(|value| suffix_of(value, *node).is_some())
         };
         let unnamed = (1..=kept).rev().filter(|node| !is_named(node));
         let moves: Vec<_> = (kept + 1..=self.nodes)
@@ -243,7 +247,11 @@ impl Schedule {
             .collect();
         for (from, to) in moves {
             for step in &mut self.steps {
-                step.value = step.value.replace(&quoted(from), &quoted(to));
+                for field in ["node", "to"] {
+                    if let Some(suffix) = suffix_of(&step.value[field], from) {
+                        step.value[field] = json!(format!("n{to}{suffix}"));
+                    }
+                }
                 if let Some(change) = step.nodes.remove(&format!("n{from}")) {
                     step.nodes.insert(format!("n{to}"), change);
                 }
@@ -257,111 +265,95 @@ impl Schedule {
     /// # Errors
     /// If the steps don't fit together, for example because one of them needs a node that no longer exists.
     pub(crate) fn source(&self, name: &str, about: &str) -> Result<Source, Diagnostic> {
-        let text = self.text(name, about);
         let path = PathBuf::from(format!("{name}.toml"));
-        let scenario = load(&path, &text)?;
-        Ok(Source {
-            path,
-            text,
-            scenario,
-        })
+        Source::parse(&path, self.text(name, about))
     }
 
     fn text(&self, name: &str, about: &str) -> String {
-        let (stream, replicas) = (ClusterPlan::STREAM, self.replicas);
-        let lines = |table: Table| {
-            let settings = self.settings.iter().filter(move |one| one.table == table);
-            settings.map(|setting| setting.line.as_str())
-        };
-        let nodes: Vec<_> = (1..=replicas).map(|node| format!("\"n{node}\"")).collect();
-        let mut text = format!(
-            "name = \"{name}\"\nguarantee = \"replica-repair\"\nabout = {about:?}\n\n\
-             [cluster]\nnodes = {}\n",
-            self.nodes
+        let mut cluster = with_settings(
+            json!({ "nodes": self.nodes }),
+            Table::Cluster,
+            &self.settings,
         );
-        let mut add = |line: &str| {
-            let _written = writeln!(text, "{line}");
-        };
-        cluster_lines(&self.settings, &self.steps)
-            .into_iter()
-            .for_each(&mut add);
-        add(&format!(
-            "\n[[stream]]\nname = \"{stream}\"\nsubjects = [\"orders.>\"]\nreplicas = {replicas}\nnodes = [{}]",
-            nodes.join(", ")
-        ));
-        lines(Table::Stream).for_each(&mut add);
-        let config: Vec<_> = lines(Table::Config).collect();
-        if !config.is_empty() {
-            add(&format!("config = {{ {} }}", config.join(", ")));
-        }
-        for origin in lines(Table::Copy) {
-            add(&format!(
-                "\n[[stream]]\nname = \"COPY\"\n{origin}\nreplicas = {replicas}"
-            ));
-        }
-        add("\n[workload]");
-        if !lines(Table::Workload).any(|line| line == BUSY_WORKLOAD) {
-            let rate = if self.focus == Focus::Cluster {
-                RATE
-            } else {
-                0
-            };
-            add(&format!("rate = {rate}"));
-        }
-        lines(Table::Workload).for_each(&mut add);
-        let first = self.first_publish();
-        let own = self.steps.iter().map(|step| (&*step.name, &*step.value));
-        let recovery = self.recovery();
-        let recovery = recovery.iter().map(|(name, value)| (*name, &**value));
-        for (name, value) in [("publish", &*first)]
-            .into_iter()
-            .chain(own)
-            .chain(recovery)
-        {
-            add(&format!("\n[[step]]\n{name} = {value}"));
-        }
-        // The stream is restored right after its backup. Messages in between can be lost.
-        let lost = if has_restore(&self.steps) {
-            "after-backup"
+        merge(&mut cluster, needs_of_steps(&self.steps));
+        let rate = if self.focus == Focus::Cluster {
+            RATE
         } else {
-            "nothing"
+            0
         };
-        add(&format!("\n[expect]\nlost = \"{lost}\""));
-        if self.focus == Focus::Subjects {
-            // Purges and filters can rightly leave a copy with little to compare.
-            add("min_acknowledged = 1");
-        }
-        text
+        let drawn = self
+            .steps
+            .iter()
+            .map(|step| TypedStep::new(&step.name, &step.value));
+        let steps = [vec![self.first_publish()], drawn.collect(), self.recovery()].concat();
+        let is_restored = has_restore(&self.steps);
+        let file = Document::default().tables(&json!({
+            "name": name,
+            "guarantee": "replica-repair",
+            "about": about,
+            "cluster": cluster,
+            "stream": self.streams(),
+            "workload": with_settings(json!({ "rate": rate }), Table::Workload, &self.settings),
+            "step": steps,
+            "expect": {
+                // The stream is restored right after its backup. Messages in between can be lost.
+                "lost": if is_restored { "after-backup" } else { "nothing" },
+                "max_destroyed": is_restored.then_some("any"),
+                // Purges and filters can rightly leave a copy with little to compare.
+                "min_acknowledged": (self.focus == Focus::Subjects).then_some(1),
+            },
+        }));
+        file.into_text()
     }
 
-    fn first_publish(&self) -> String {
-        let fields = match self.focus {
-            Focus::Subjects => String::from(r#"subject = "orders.*.*", messages = 27"#),
-            Focus::Cluster if self.has_few_messages => format!("messages = {FEW_MESSAGES}"),
-            Focus::Cluster => format!("messages = {FIRST_MESSAGES}"),
+    fn streams(&self) -> Vec<Value> {
+        let replicas = self.replicas;
+        let nodes: Vec<_> = (1..=replicas).map(|node| format!("n{node}")).collect();
+        let stream = json!({ "name": ClusterPlan::STREAM, "subjects": ["orders.>"], "replicas": replicas, "nodes": nodes });
+        let mut stream = with_settings(stream, Table::Stream, &self.settings);
+        stream["config"] = with_settings(Value::Null, Table::Config, &self.settings);
+        if self
+            .settings
+            .iter()
+            .all(|setting| setting.table != Table::Copy)
+        {
+            return vec![stream];
+        }
+        let mut copy = with_settings(json!({ "name": "COPY" }), Table::Copy, &self.settings);
+        copy["replicas"] = json!(replicas);
+        vec![stream, copy]
+    }
+
+    fn first_publish(&self) -> TypedStep {
+        let (subject, messages) = match self.focus {
+            Focus::Subjects => (Some("orders.*.*"), 27),
+            Focus::Cluster if self.has_few_messages => (None, FEW_MESSAGES),
+            Focus::Cluster => (None, FIRST_MESSAGES),
         };
-        format!(r#"{{ stream = "{}", {fields} }}"#, ClusterPlan::STREAM)
+        let fields =
+            json!({ "stream": ClusterPlan::STREAM, "subject": subject, "messages": messages });
+        TypedStep::new("publish", fields)
     }
 
     /// The steps after which the cluster has to become complete. The drill then waits for that.
-    fn recovery(&self) -> Vec<(&'static str, String)> {
+    fn recovery(&self) -> Vec<TypedStep> {
         let stream = ClusterPlan::STREAM;
-        let mut steps = vec![("recover", String::from("{}"))];
-        let mut updates = self.steps.iter().filter(|step| step.name == "update");
-        if updates
-            .next_back()
-            .is_some_and(|step| step.value.contains("num_replicas = 1"))
-        {
+        let mut steps = vec![TypedStep::new("recover", json!({}))];
+        let update = self.steps.iter().rfind(|step| step.name == "update");
+        if update.is_some_and(|step| step.value["config"]["num_replicas"] == 1) {
             // The stream has no leader right after the servers started.
-            steps.push((
-                "wait_replicas",
-                format!("{{ stream = \"{stream}\", replicas = 1 }}"),
-            ));
-            let config = format!("config = {{ num_replicas = {} }}", self.replicas);
-            steps.push(("update", format!("{{ stream = \"{stream}\", {config} }}")));
+            let wait = json!({ "stream": stream, "replicas": 1 });
+            let scale = json!({ "stream": stream, "config": { "num_replicas": self.replicas } });
+            steps.push(TypedStep::new("wait_replicas", wait));
+            steps.push(TypedStep::new("update", scale));
         }
         steps
     }
+}
+
+/// Returns what follows the name of a node in a value. A renamed n4 is called n4b7, for example.
+fn suffix_of(value: &Value, node: usize) -> Option<&str> {
+    value.as_str()?.strip_prefix(&format!("n{node}"))
 }
 
 pub(super) fn has_restore(steps: &[PlannedStep]) -> bool {
@@ -417,6 +409,26 @@ mod tests {
     }
 
     #[test]
+    fn a_stored_schedule_is_the_drawn_one() {
+        for drawn in schedules(Mode::Strict) {
+            let stored: Schedule = serde_json::from_value(json!(drawn)).unwrap();
+            let scenario = |schedule: &Schedule| -> toml::Table {
+                schedule.source("x", "x").unwrap().text.parse().unwrap()
+            };
+            assert_eq!(scenario(&stored), scenario(&drawn));
+            assert_eq!(stored.parts(), drawn.parts());
+            assert!(stored.has_settings_of(&drawn));
+        }
+    }
+
+    #[test]
+    fn a_description_stays_text() {
+        let about = "lost \"a\\b\"\n\u{1b}";
+        let source = with_steps(Vec::new()).source("x", about).unwrap();
+        assert_eq!(source.scenario.about, about);
+    }
+
+    #[test]
     fn every_step_that_can_be_drawn_is_drawn() {
         let drawn: BTreeSet<String> = schedules(Mode::Strict)
             .flat_map(|schedule| schedule.steps.into_iter().map(|step| step.name))
@@ -466,7 +478,7 @@ mod tests {
     fn the_recovery_does_not_undo_a_skipped_update() {
         let schedule = with_steps(vec![PlannedStep {
             name: String::from("update"),
-            value: String::from("num_replicas = 1"),
+            value: json!({ "config": { "num_replicas": 1 } }),
             ..PlannedStep::default()
         }]);
         let (rules, update) = (schedule.skip_rules(), BTreeSet::from([1]));
@@ -486,7 +498,7 @@ mod tests {
     fn faults_of_additional_nodes_move_to_the_remaining_ones() {
         let kill = |node: &str| PlannedStep {
             name: String::from("kill"),
-            value: format!("{{ node = \"{node}\" }}"),
+            value: json!({ "node": node }),
             ..PlannedStep::default()
         };
         let large = Schedule {

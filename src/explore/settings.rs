@@ -1,36 +1,65 @@
 //! Settings of random drills: limits, retention, consumers, and copies of the stream.
 
 use fastrand::Rng;
+use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_archive::internal::model::config::StreamConfig;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
+use crate::spec::notation::{assignments, merge, parse_value};
 use crate::spec::{PlannedState, PlannedStep};
 
-/// The configuration of a key-value bucket, apart from the names (ADR-8).
-const BUCKET: &str =
-    "max_msgs_per_subject = 5, discard = \"new\", allow_rollup_hdrs = true, allow_direct = true";
-
 /// A rate at which most steps meet a message in flight.
-pub(super) const BUSY_WORKLOAD: &str = "rate = 100";
-const SYNC_ALWAYS: &str = "sync_interval = \"always\"";
-const LARGE_MESSAGES: &str = "size = \"16KiB\"";
+pub(super) const BUSY_RATE: u32 = 100;
+const LARGE_MESSAGES: &str = "16KiB";
 
-/// A line in a table of a scenario file.
+/// Fields of one table of a scenario, which a reduction keeps or removes together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "StoredSetting", try_from = "StoredSetting")]
 pub(super) struct Setting {
     pub(super) table: Table,
-    pub(super) line: String,
+    pub(super) fields: Value,
+}
+
+/// Explorations store the fields as their text in a scenario file.
+#[derive(Serialize, Deserialize)]
+struct StoredSetting {
+    table: Table,
+    line: String,
+}
+
+impl From<Setting> for StoredSetting {
+    fn from(Setting { table, fields }: Setting) -> Self {
+        let separator = if table == Table::Config { ", " } else { "\n" };
+        let line = assignments(&fields).join(separator);
+        Self { table, line }
+    }
+}
+
+impl TryFrom<StoredSetting> for Setting {
+    type Error = toml::de::Error;
+
+    fn try_from(StoredSetting { table, line }: StoredSetting) -> Result<Self, Self::Error> {
+        let fields = parse_value(&format!("{{ {} }}", line.replace('\n', ", ")))?;
+        Ok(Self { table, fields })
+    }
 }
 
 impl Setting {
+    pub(super) fn is_busy_workload(&self) -> bool {
+        self.fields["rate"] == BUSY_RATE
+    }
+
     /// Whether both differ at most in their subjects, which are rarely drawn twice.
     pub(super) fn resembles(&self, other: &Self) -> bool {
-        let shape = |line: &str| {
-            let words = line
-                .split(['"', ' ', ','])
-                .filter(|word| !word.contains('.'));
-            String::from_iter(words)
+        let shape = |setting: &Self| -> String {
+            let mut fields = setting.fields.clone();
+            fields.sort_all_objects();
+            let text = fields.to_string();
+            let words = text.split(['"', ',']);
+            words.filter(|word| !word.contains('.')).collect()
         };
-        self.table == other.table && shape(&self.line) == shape(&other.line)
+        self.table == other.table && shape(self) == shape(other)
     }
 }
 
@@ -53,69 +82,47 @@ pub(super) fn draw_settings(
     has_r1_consumer: bool,
 ) -> Vec<Setting> {
     let mut settings = Vec::new();
-    let mut add = |table: Table, line: &str| {
-        let line = line.to_owned();
-        settings.push(Setting { table, line });
-    };
+    let mut add = |table, fields| settings.push(Setting { table, fields });
     // Some defects need two of these settings, so none of them is rare.
-    for (table, line, one_in) in [
-        (Table::Cluster, SYNC_ALWAYS, 3),
-        (Table::Cluster, "encrypted = true", 5),
-        (Table::Config, "compression = \"s2\"", 3),
+    for (table, fields, one_in) in [
+        (Table::Cluster, json!({ "sync_interval": "always" }), 3),
+        (Table::Cluster, json!({ "encrypted": true }), 5),
+        (Table::Config, json!({ "compression": "s2" }), 3),
     ] {
         if random.u8(..one_in) == 0 {
-            add(table, line);
+            add(table, fields);
         }
     }
-    // A stream with a size limit has blocks with a quarter of that size. Damages to a single block are repaired more
-    // often than those to one of several.
-    let small_blocks = "max_bytes = 1_000_000";
-    let retention = random.choice([
-        "",
-        "",
-        small_blocks,
-        small_blocks,
-        "max_msgs = 1000",
-        "max_msgs_per_subject = 5",
-        "max_age = 10_000_000_000",
-        "retention = \"interest\"",
-        "retention = \"interest\"",
-        "retention = \"workqueue\"",
-        BUCKET,
-    ]);
-    let retention = retention.unwrap_or_default();
-    if !retention.is_empty() {
-        add(Table::Config, retention);
+    let retention = draw_retention(random);
+    if !retention.is_null() {
+        add(Table::Config, retention.clone());
     }
-    if retention.starts_with("max_msgs_per_subject") || random.u8(..4) == 0 {
-        add(Table::Stream, "keys = 50");
+    if !retention["max_msgs_per_subject"].is_null() || random.u8(..4) == 0 {
+        add(Table::Stream, json!({ "keys": 50 }));
     }
     // Without a consumer, an interest stream stores nothing. With an idle one, it stores everything.
-    let is_consumed = retention.starts_with("retention");
-    if retention.contains("interest") && random.bool() {
-        add(Table::Stream, "idle_consumers = [\"billing\"]");
+    let policy = StreamConfig::of(&retention).retention();
+    let is_consumed = policy != RetentionPolicy::Limits;
+    if policy == RetentionPolicy::Interest && random.bool() {
+        add(Table::Stream, json!({ "idle_consumers": ["billing"] }));
     } else if has_r1_consumer && !is_consumed {
-        let line = "consumers = [\"billing\"]\nconsumer_replicas = 1";
-        add(Table::Stream, line);
+        let fields = json!({ "consumers": ["billing"], "consumer_replicas": 1 });
+        add(Table::Stream, fields);
     } else if is_consumed || random.bool() {
-        add(Table::Stream, "consumers = [\"billing\"]");
+        add(Table::Stream, json!({ "consumers": ["billing"] }));
     }
     // A copy can be ahead of a restored stream, and does not continue correctly then.
-    if !is_restored && !retention.contains("workqueue") && random.u8(..3) == 0 {
-        let copies = ["sources = [\"ORDERS\"]", "mirror = \"ORDERS\""];
-        let possible = if is_consumed {
-            &copies[..1]
-        } else {
-            &copies[..]
-        };
-        add(Table::Copy, random.choice(possible).unwrap_or(&copies[0]));
+    if !is_restored && policy != RetentionPolicy::WorkQueue && random.u8(..3) == 0 {
+        let mut copies = vec![json!({ "sources": ["ORDERS"] })];
+        copies.extend((!is_consumed).then(|| json!({ "mirror": "ORDERS" })));
+        add(Table::Copy, random.choice(copies).unwrap_or_default());
     }
     if random.u8(..5) == 0 {
-        add(Table::Workload, "compare_and_set = true");
+        add(Table::Workload, json!({ "compare_and_set": true }));
     }
-    let sizes = ["size = \"64B\"", LARGE_MESSAGES];
+    let sizes = ["64B", LARGE_MESSAGES];
     if let Some(size) = random.choice(sizes).filter(|_| random.u8(..3) == 0) {
-        add(Table::Workload, size);
+        add(Table::Workload, json!({ "size": size }));
     }
     if random.u8(..10) == 0 {
         settings.extend(busy_workload(&settings));
@@ -123,26 +130,54 @@ pub(super) fn draw_settings(
     settings
 }
 
+/// Returns null for a stream that keeps everything.
+fn draw_retention(random: &mut Rng) -> Value {
+    // A stream with a size limit has blocks with a quarter of that size. Damages to a single block are repaired more
+    // often than those to one of several.
+    let small_blocks = json!({ "max_bytes": 1_000_000 });
+    let retention = random.choice([
+        Value::Null,
+        Value::Null,
+        small_blocks.clone(),
+        small_blocks,
+        json!({ "max_msgs": 1000 }),
+        json!({ "max_msgs_per_subject": 5 }),
+        json!({ "max_age": 10_000_000_000_u64 }),
+        json!({ "retention": "interest" }),
+        json!({ "retention": "interest" }),
+        json!({ "retention": "workqueue" }),
+        // A key-value bucket, apart from the names (ADR-8).
+        json!({ "max_msgs_per_subject": 5, "discard": "new", "allow_rollup_hdrs": true, "allow_direct": true }),
+    ]);
+    retention.unwrap_or_default()
+}
+
 /// Returns the setting for a busy workload, unless these settings have it, or it would fill the disks.
 pub(super) fn busy_workload(settings: &[Setting]) -> Option<Setting> {
-    let mut lines = settings.iter().map(|setting| setting.line.as_str());
-    let is_possible = !lines.any(|line| [BUSY_WORKLOAD, LARGE_MESSAGES].contains(&line));
-    is_possible.then(|| Setting {
+    let is_heavy =
+        |setting: &Setting| setting.is_busy_workload() || setting.fields["size"] == LARGE_MESSAGES;
+    (!settings.iter().any(is_heavy)).then(|| Setting {
         table: Table::Workload,
-        line: BUSY_WORKLOAD.to_owned(),
+        fields: json!({ "rate": BUSY_RATE }),
     })
 }
 
-/// Returns the settings of the cluster, and those that its steps need.
-pub(super) fn cluster_lines<'a>(settings: &'a [Setting], steps: &[PlannedStep]) -> Vec<&'a str> {
-    let settings = settings.iter().filter(|one| one.table == Table::Cluster);
-    let mut lines: Vec<_> = settings.map(|one| one.line.as_str()).collect();
+/// Adds the settings of a table to its usual fields.
+pub(super) fn with_settings(mut fields: Value, table: Table, settings: &[Setting]) -> Value {
+    for setting in settings.iter().filter(|setting| setting.table == table) {
+        merge(&mut fields, setting.fields.clone());
+    }
+    fields
+}
+
+/// Returns the fields of the cluster that its steps need.
+pub(super) fn needs_of_steps(steps: &[PlannedStep]) -> Value {
     let named = |name| steps.iter().filter(move |step| step.name == name);
-    lines.extend(named("fill_disk").next().map(|_| "disk = \"64MiB\""));
     // The plan counts a disk as damaged only if its node was stopped first.
     let mut nodes = named("power_off").flat_map(|step| step.nodes.values());
-    if nodes.any(|node| node.from != [PlannedState::Stopped]) && !lines.contains(&SYNC_ALWAYS) {
-        lines.push(SYNC_ALWAYS);
-    }
-    lines
+    let must_sync = nodes.any(|node| node.from != [PlannedState::Stopped]);
+    json!({
+        "disk": named("fill_disk").next().map(|_| "64MiB"),
+        "sync_interval": must_sync.then_some("always"),
+    })
 }

@@ -11,7 +11,7 @@ use lifeboat_harness::{ServerBinary, ServerRequest};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
 use semver::{BuildMetadata, Version};
 
-use crate::artifacts::RunDirectory;
+use lifeboat_drill::internal::artifacts::RunDirectory;
 
 /// The variables of nats-server with the timers (`server/raft.go`), in nanoseconds.
 const TIMERS: [&str; 7] = [

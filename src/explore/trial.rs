@@ -8,14 +8,14 @@ use lifeboat_harness::{Runtime, ServerBinary};
 
 use super::Mode;
 use super::schedule::Schedule;
-use crate::artifacts::RunDirectory;
-use crate::checker::{FindingKind, Run, RunRecord};
+use crate::checker::{FindingKind, Run};
 use crate::drill::{DrillError, SkipRule, run_skipping_steps};
 use crate::environment::{ArtifactsError, DrillSettings, Silent};
 use crate::model::{Safety, TestResult};
 use crate::scenario::{Scenario, Source};
 use crate::scheduler::{Permit, ResourceCost, ResourcePool};
 use crate::steps::STEPS;
+use lifeboat_drill::internal::artifacts::RunDirectory;
 
 /// Findings that also count if any disk can be lost: the remaining replicas agree, and servers do not panic or hang.
 const ALWAYS_DEFECTS: [FindingKind; 5] = [
@@ -46,7 +46,7 @@ pub(crate) struct TrialRunner {
 /// A run of a random drill.
 #[derive(Debug)]
 pub(crate) struct Trial {
-    pub(crate) record: RunRecord,
+    pub(crate) record: Run,
     /// The findings that show a defect.
     pub(crate) defects: BTreeSet<FindingKind>,
     /// The indexes of the steps that did not succeed, and of the skipped ones.
@@ -139,7 +139,7 @@ impl TrialRunner {
         };
         let listener = Arc::new(Silent);
         let run = run_skipping_steps(source, &settings, listener, rules);
-        let (Run { record, .. }, skipped) = run.await?;
+        let (record, skipped) = run.await?;
         Ok(Trial {
             defects: defects(&record, &source.scenario, self.mode),
             artifacts,
@@ -154,7 +154,7 @@ fn source(schedule: &Schedule) -> Result<Source, DrillError> {
 }
 
 /// Returns the findings that show a defect of the server.
-fn defects(record: &RunRecord, scenario: &Scenario, mode: Mode) -> BTreeSet<FindingKind> {
+fn defects(record: &Run, scenario: &Scenario, mode: Mode) -> BTreeSet<FindingKind> {
     if record.result() != TestResult::Fail {
         return BTreeSet::new();
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{AppConsumer, AppEvent, Event, PublishOutcome, TimedEvent};
+use lifeboat_check::history::{AppConsumer, AppEvent, Event, PublishOutcome, TimedEvent};
 
 /// The times at which applications finished with a message, each once.
 #[derive(Default)]

@@ -4,15 +4,15 @@ use maud::{Markup, html};
 
 use super::document::table;
 use super::format::{number, truncate};
-use crate::checker::{AppMetrics, Details};
+use crate::checker::{AppMetrics, CheckOutput};
 use crate::report::app_answers;
-use lifeboat_drill::summary::delivery_answers;
+use lifeboat_drill::internal::summary::delivery_answers;
 
 const MAX_RANGES: usize = 50;
 const MAX_SUBJECT: usize = 120;
 
-pub(super) fn section(details: &Details) -> Markup {
-    let apps = &details.apps;
+pub(super) fn section(checked: &CheckOutput) -> Markup {
+    let apps = &checked.apps;
     html! {
         @if !apps.is_empty() {
             section id="apps" {
@@ -23,7 +23,7 @@ pub(super) fn section(details: &Details) -> Markup {
                     (list(&app_answers(app)))
                     @if !app.lost_ranges.is_empty() { (lost_ranges(app)) }
                 }
-                @if let Some(delivery) = &details.delivery {
+                @if let Some(delivery) = &checked.delivery {
                     h3 { "Delivery" }
                     (list(&delivery_answers(delivery)))
                 }

@@ -8,15 +8,15 @@ use serde::de::DeserializeOwned;
 use super::error::HtmlReportError;
 use super::logs::NodeLog;
 use crate::checker::Run;
-use crate::compat::drill_data::documents::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
+use crate::compat::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
-use crate::history::{TimedEvent, read_partial_history};
 use crate::matrix::{Results, SkipList, SkippedDrill, Table, read_skipped};
-use crate::restore_test::{self, RestoreTest};
+use crate::restore_test::RestoreTest;
 use crate::scenario::{Scenario, load_unfinished};
-use lifeboat_archive::files;
-use lifeboat_check::format::{NEWEST, NEWEST_RESULT, check_format_up_to};
-use lifeboat_drill::compat::words::stored_name;
+use lifeboat_archive::internal::files;
+use lifeboat_check::format::check_format_up_to;
+use lifeboat_check::history::{TimedEvent, read_partial_history};
+use lifeboat_drill::internal::compat::words::stored_name;
 
 const HISTORY: &str = "history.jsonl";
 
@@ -57,16 +57,11 @@ impl Artifacts {
             return Ok(Self::Drill(Box::new(RunArtifacts::read(path)?)));
         }
         if let Some(name) = stored_name(path, "restore-test.json") {
-            let layout = (&RESTORE_TEST, u64::from(restore_test::FORMAT));
-            let record = read_json(&path.join(name), "restore test", layout)?;
+            let record = read_json(&path.join(name), "restore test", &RESTORE_TEST)?;
             return Ok(Self::RestoreTest(Box::new(record)));
         }
         if has(EXPLORATION_FILE) {
-            let found = read_json(
-                &path.join(EXPLORATION_FILE),
-                "exploration",
-                (&EXPLORATION, NEWEST),
-            )?;
+            let found = read_json(&path.join(EXPLORATION_FILE), "exploration", &EXPLORATION)?;
             return Ok(Self::Exploration(Box::new(found)));
         }
         if has("matrix.json") {
@@ -88,8 +83,8 @@ impl Artifacts {
     }
 
     fn read_matrix(file: &Path) -> Result<Self, HtmlReportError> {
-        let table = read_json(file, "matrix", (&MATRIX, NEWEST))?;
-        let SkipList { skipped } = read_json(file, "matrix", (&MATRIX, NEWEST))?;
+        let table = read_json(file, "matrix", &MATRIX)?;
+        let SkipList { skipped } = read_json(file, "matrix", &MATRIX)?;
         Ok(Self::Matrix { table, skipped })
     }
 }
@@ -98,7 +93,7 @@ impl RunArtifacts {
     fn read(directory: &Path) -> Result<Self, HtmlReportError> {
         let mut problems = Vec::new();
         let record = stored_name(directory, Run::FILE)
-            .map(|name| read_run(&resolve(directory, name)?))
+            .map(|name| read_json(&resolve(directory, name)?, "run result", &RUN_RECORD))
             .transpose()?;
         let history = stored_name(directory, HISTORY).unwrap_or(HISTORY);
         let (events, truncated) = read_partial_history(&resolve(directory, history)?)?;
@@ -137,15 +132,6 @@ impl RunArtifacts {
     }
 }
 
-/// Reads the two parts separately, so that an error has the position of the wrong value.
-fn read_run(file: &Path) -> Result<Run, HtmlReportError> {
-    let layout = (&RUN_RECORD, NEWEST_RESULT);
-    Ok(Run {
-        record: read_json(file, "run result", layout)?,
-        details: read_json(file, "run result", layout)?,
-    })
-}
-
 /// Resolves a file of a run. Rejects links out of its directory, which may come from another person.
 fn resolve(directory: &Path, name: &str) -> Result<PathBuf, HtmlReportError> {
     files::resolve_inside(directory, name).map_err(HtmlReportError::io(&directory.join(name)))
@@ -154,10 +140,10 @@ fn resolve(directory: &Path, name: &str) -> Result<PathBuf, HtmlReportError> {
 fn read_json<T: DeserializeOwned>(
     path: &Path,
     what: &'static str,
-    (layout, newest_format): (&Layout, u64),
+    layout: &Layout,
 ) -> Result<T, HtmlReportError> {
     let text = files::read(path).map_err(HtmlReportError::io(path))?;
-    check_format_up_to(&text, newest_format).map_err(HtmlReportError::io(path))?;
+    check_format_up_to(&text, layout.newest_format).map_err(HtmlReportError::io(path))?;
     layout
         .parse(&text)
         .map_err(|source| HtmlReportError::Malformed {

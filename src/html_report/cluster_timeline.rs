@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::format::us_to_seconds;
-use crate::history::{Event, NodeObservation, NodeStatus, Observation, TimedEvent};
+use lifeboat_check::history::{Event, NodeObservation, NodeStatus, Observation, TimedEvent};
 
 /// The name of the track with the leader of the meta group.
 const META_GROUP: &str = "meta group";
@@ -324,7 +324,7 @@ fn lags(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{NodeObservation, ReplicaObservation, StreamObservation};
+    use lifeboat_check::history::{NodeObservation, ReplicaObservation, StreamObservation};
 
     fn observed(
         at_us: u64,

@@ -8,7 +8,7 @@ use super::chart::{Panel, Scale, TimeAxis, track_top};
 use super::cluster_timeline::{ClusterTimeline, LeaderState, ReplicaLag, Span, Track};
 use super::format::{number, pluralize, seconds, to_f64};
 use super::plot_style::{DrawResult, PlotStyle, text_width};
-use crate::history::NodeStatus;
+use lifeboat_check::history::NodeStatus;
 
 /// The most tracks of a panel.
 const MAX_TRACKS: usize = 24;

@@ -1,6 +1,7 @@
 //! The report of a drill run.
 
-use lifeboat_drill::summary::{KUBERNETES, port_forward_note};
+use lifeboat_drill::internal::access::remove_secrets;
+use lifeboat_drill::internal::summary::{KUBERNETES, port_forward_note};
 use maud::{Markup, html};
 
 use super::artifacts::RunArtifacts;
@@ -14,11 +15,11 @@ use crate::checker::{
     losses as find_losses,
 };
 use crate::drill::rules;
-use crate::history::{Event, StepResult, TimedEvent};
 use crate::matrix::RetestedFailure;
 use crate::model::TestResult;
 use crate::report::headline;
 use crate::scenario::Catalog;
+use lifeboat_check::history::{Event, StepResult, TimedEvent};
 
 /// The parameters of a run.
 #[derive(Default)]
@@ -46,33 +47,43 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         "{} on nats-server {}: {result}",
         info.scenario, info.versions
     );
-    let summary = record.map(|run| headline(run));
+    let summary = record.map(headline);
     let rules = run.scenario.as_ref().map(rules);
     let model = rules.as_ref().map(|rules| Model::new(rules, &index));
-    let (checked, details) = model.as_ref().map(judge).unzip();
-    let details = details.unwrap_or_default();
+    let checked = model.as_ref().map(judge);
+    let checked = checked.as_ref();
     // An interrupted run has no stored report.
-    let report = record.map(|record| record.report.clone()).or(checked);
+    let report = record
+        .map(|record| &record.report)
+        .or(checked.map(|checked| &checked.report));
     // The section of the applications lists their losses.
-    let lost_by_apps: u64 = details.apps.iter().map(|app| app.lost).sum();
+    let lost_by_apps: u64 = checked
+        .iter()
+        .flat_map(|checked| &checked.apps)
+        .map(|app| app.lost)
+        .sum();
     let has_other_losses =
         |report: &&CheckReport| lost_by_apps == 0 || report.metrics.lost > lost_by_apps;
-    let cause = record.and(details.cause.as_ref());
+    let cause = record
+        .and(checked)
+        .and_then(|checked| checked.cause.as_ref());
+    let story = checked.and_then(|checked| checked.delivery.as_ref()?.story.as_ref());
+    let recovery = checked.map(|checked| checked.recovery).unwrap_or_default();
     // Streams that return empty accept messages again, but have not recovered.
     timeline.recovery = timeline.recovery.filter(|_| cause.is_none());
     let body = html! {
         (problems(run))
         @if let Some(cause) = cause { (findings::cause(cause)) }
-        @if let Some(story) = details.delivery.as_ref().and_then(|delivery| delivery.story.as_ref()) { (super::story::section(story)) }
-        @if let Some(report) = &report { (metrics::section(report, details.recovery.unwrap_or_default(), model.as_ref().map_or(0, count_consumed))) }
+        @if let Some(story) = story { (super::story::section(story)) }
+        @if let Some(report) = report { (metrics::section(report, recovery, model.as_ref().map_or(0, count_consumed))) }
         @if let Some(record) = record {
             @if cause.is_some() { (findings::consequences(&record.report.findings)) }
             @else { (findings::section(&record.report.findings)) }
         }
-        @if record.is_some() { (coverage(&details.coverage)) }
-        (apps::section(&details))
+        @if let Some(checked) = record.and(checked) { (coverage(&checked.coverage)) }
+        @if let Some(checked) = checked { (apps::section(checked)) }
         (timeline_panels::section(&timeline, cluster.as_ref()))
-        @if let Some(report) = report.as_ref().filter(has_other_losses) { (lost_messages(run, &index, model.as_ref(), report)) }
+        @if let Some(report) = report.filter(has_other_losses) { (lost_messages(run, &index, model.as_ref(), report)) }
         (replicas::section(&index))
         (steps(&timeline))
         (logs::section(&run.logs, started_at, ready_us(&run.events), &timeline))
@@ -171,7 +182,7 @@ fn expectation(record: &Run) -> Markup {
         @else { b { "Unexpected result: " (record.difference()) "." } }
         @if let Some(reason) = expected.cause() {
             " Known failure"
-            @if let Some(retested) = RetestedFailure::in_runs([&record.record]).first() { " " (retested.status) }
+            @if let Some(retested) = RetestedFailure::in_runs([record]).first() { " " (retested.status) }
             @else if expected.sometimes { " in some runs" }
             ": " (reason)
         }
@@ -279,7 +290,7 @@ fn scenario(run: &RunArtifacts) -> Markup {
         section id="scenario" {
             h2 { "Scenario" }
             @if run.scenario_text.is_empty() { p .muted { "Not available." } }
-            @else { pre { (run.scenario_text) } }
+            @else { pre { (remove_secrets(&run.scenario_text)) } }
         }
     }
 }

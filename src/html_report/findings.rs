@@ -1,6 +1,6 @@
 //! The findings of a run, and the command that has caused them.
 
-use lifeboat_drill::summary::finding_label;
+use lifeboat_drill::internal::summary::finding_label;
 use maud::{Markup, html};
 
 use super::format::{pluralize, result_class};

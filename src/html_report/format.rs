@@ -44,13 +44,9 @@ pub(super) fn pluralize(count: usize, noun: &str) -> String {
     format!("{} {noun}", number(count as u64))
 }
 
-/// Shortens a text to at most `max` characters. Ends it with an ellipsis if something was cut off.
+/// Shortens a text to at most `max` columns. Ends it with an ellipsis if something was cut off.
 pub(super) fn truncate(text: &str, max: usize) -> String {
-    if text.chars().count() <= max {
-        return text.to_owned();
-    }
-    let kept = text.chars().take(max.saturating_sub(1));
-    kept.chain(['…']).collect()
+    console::truncate_str(text, max, "…").into_owned()
 }
 
 /// Parses a time from the artifacts.

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 
 use super::document::table;
 use super::format::{parse_time, pluralize, seconds};
-use lifeboat_archive::files;
+use lifeboat_archive::internal::files;
 
 const FILE: &str = "kubernetes-events.json";
 const MAX_EVENTS: usize = 500;

@@ -9,7 +9,7 @@ use time::{Duration, OffsetDateTime, PrimitiveDateTime};
 
 use super::format::{pluralize, seconds};
 use super::timeline::Timeline;
-use lifeboat_archive::files;
+use lifeboat_archive::internal::files;
 
 /// The most lines of an excerpt.
 const MAX_LINES: usize = 200;

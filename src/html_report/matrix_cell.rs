@@ -218,6 +218,8 @@ mod tests {
             write_outage_seconds: None,
             lost: None,
             elapsed_seconds: 1.0,
+            lifeboat: None,
+            acknowledged: None,
         }
     }
 

@@ -88,7 +88,7 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
     };
     let mut checked = check(&rules(scenario), &run.events);
     // Earlier releases, whose results have no coverage, ended the recovery time by other rules.
-    if record.details.coverage.is_empty() {
+    if record.coverage.is_empty() {
         checked.metrics.recovery_seconds = record.report.metrics.recovery_seconds;
     }
     let pairs = values(&record.report).into_iter().zip(values(&checked));

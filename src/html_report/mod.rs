@@ -35,7 +35,7 @@ mod timeline_panels;
 
 use std::path::{Path, PathBuf};
 
-pub use error::HtmlReportError;
+pub(crate) use error::HtmlReportError;
 pub(crate) use qualification::qualification_html;
 pub(crate) use service::service_html;
 

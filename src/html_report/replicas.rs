@@ -59,8 +59,8 @@ fn row(stream: &str, node: &str, replica: &Replica<'_>) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Event, TimedEvent};
-    use lifeboat_archive::model::{Digest, Fingerprint};
+    use lifeboat_archive::internal::model::{Digest, Fingerprint};
+    use lifeboat_check::history::{Event, TimedEvent};
 
     #[test]
     fn marks_replicas_that_were_partly_read() {

@@ -14,7 +14,7 @@ pub(crate) fn service_html(results: &ServiceResults) -> String {
     let rows = html! {
         @for row in &results.rows {
             tr {
-                @for (column, cell) in cells(row).iter().enumerate() {
+                @for (column, cell) in cells(results, row).iter().enumerate() {
                     td .right[is_number(column)] .bad[row.verdict() == Verdict::Fail] { (cell) }
                 }
             }

@@ -8,7 +8,7 @@ use super::chart::{AXIS_WIDTH, LEFT, Panel, Scale, TimeAxis, WIDTH, track_top};
 use super::format::{pluralize, seconds, truncate, us_to_seconds};
 use super::plot_style::{DrawResult, PlotStyle, text_width};
 use super::timeline::{Marker, StepSpan, Timeline};
-use crate::history::StepResult;
+use lifeboat_check::history::StepResult;
 
 /// The space between a bar and its text.
 const GAP: i32 = 14;

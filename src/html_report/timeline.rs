@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use super::app_progress::AppProgress;
 use super::format::us_to_seconds;
 use crate::checker::{HistoryIndex, Model, WriteOutage, recovery_span, write_outage};
-use crate::history::{AckOutcome, AppEvent, Event, PublishOutcome, StepResult, TimedEvent};
 use crate::scenario::Scenario;
+use lifeboat_check::history::{
+    AckOutcome, AppEvent, Event, PublishOutcome, StepResult, TimedEvent,
+};
 
 /// A second in microseconds.
 const SECOND: u64 = 1_000_000;
@@ -313,7 +315,7 @@ mod tests {
 
     use super::*;
     use crate::scenario::load;
-    use lifeboat_archive::model::Digest;
+    use lifeboat_archive::internal::model::Digest;
 
     fn at(at_us: u64, event: Event) -> TimedEvent {
         TimedEvent { at_us, event }

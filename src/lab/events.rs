@@ -1,16 +1,17 @@
 //! Receives the progress of a lab: passes it on to clients, and keeps what the status needs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::{broadcast, watch};
 
 use super::protocol::Response;
 use super::status::{FaultStatus, LabStatus, StreamStatus};
 use crate::drill::LabState;
 use crate::environment::{LoadCounters, ProgressListener, Throughput};
-use crate::history::{Event, Observation, StepResult};
+use lifeboat_check::history::{Event, Observation, StepResult};
 
 /// Slower clients miss events.
 const MAX_QUEUED: usize = 1024;
@@ -62,30 +63,29 @@ impl LabEvents {
         }
     }
 
-    fn summary(&self) -> MutexGuard<'_, Summary> {
-        self.summary.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn send(&self, response: Response) {
         // There may be no client.
         let _receivers = self.responses.send(response);
     }
 
     pub(super) fn has_observation(&self) -> bool {
-        !self.summary().seen.nodes.is_empty()
+        !self.summary.lock().seen.nodes.is_empty()
     }
 
     /// Samples the throughput of the workload. Has to be called regularly.
     pub(super) fn sample(&self) {
         let counters = self.state.borrow().counters.clone();
-        self.summary().throughput.sample(Instant::now(), &counters);
+        self.summary
+            .lock()
+            .throughput
+            .sample(Instant::now(), &counters);
     }
 
     /// The status, or nothing before the lab is ready.
     pub(super) fn status(&self, info: &LabInfo) -> Option<LabStatus> {
         let state = self.state.borrow().clone();
         let access = state.access?;
-        let mut summary = self.summary();
+        let mut summary = self.summary.lock();
         let load = summary.throughput.sample(Instant::now(), &state.counters);
         let ready_at = summary.ready_at;
         let streams = state.streams.iter().map(|stream| StreamStatus {
@@ -122,7 +122,7 @@ impl LabEvents {
     /// not have counted later ones yet.
     fn observed(&self, seen: &Observation) {
         let streams = self.state.borrow().streams.clone();
-        let mut summary = self.summary();
+        let mut summary = self.summary.lock();
         let before = std::mem::take(&mut summary.acknowledged);
         let missing = streams.iter().filter_map(|stream| {
             let leader = seen.stream(&stream.name)?.leader()?;
@@ -171,9 +171,9 @@ impl ProgressListener for LabEvents {
     fn event(&self, event: &Event) {
         match event {
             Event::ClusterObserved { seen } => self.observed(seen),
-            Event::Ready => self.summary().ready_at = Some(Instant::now()),
+            Event::Ready => self.summary.lock().ready_at = Some(Instant::now()),
             Event::FaultStarted { fault, node } => {
-                self.summary().starting_fault = Some(Fault {
+                self.summary.lock().starting_fault = Some(Fault {
                     what: fault.clone(),
                     node: node.clone(),
                     at: Instant::now(),
@@ -181,11 +181,11 @@ impl ProgressListener for LabEvents {
             }
             // A fault that could not be injected is not shown.
             Event::FaultInjected { .. } => {
-                let mut summary = self.summary();
+                let mut summary = self.summary.lock();
                 summary.fault = summary.starting_fault.take();
             }
             Event::StreamPurged { stream, .. } | Event::MessagesDeleted { stream, .. } => {
-                self.summary().with_deletions.insert(stream.clone());
+                self.summary.lock().with_deletions.insert(stream.clone());
             }
             _ => {}
         }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::status::LabStatus;
 use crate::checker::Run;
-use crate::history::StepResult;
+use lifeboat_check::history::StepResult;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "kebab-case")]

@@ -17,7 +17,9 @@ use tokio::time::{interval, timeout};
 use super::events::{LabEvents, LabInfo};
 use super::protocol::{Request, Response};
 use super::runtime_dir::{RuntimeDir, RuntimeDirError};
-use crate::drill::{DrillError, LabChannels, LabCommand, LabPlan, LabState, StepEnd, run_lab};
+use crate::drill::{
+    DrillError, LabAccess, LabChannels, LabCommand, LabPlan, LabState, StepEnd, run_lab,
+};
 use crate::environment::DrillSettings;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
@@ -93,7 +95,7 @@ pub(crate) async fn serve(
     let outcome = tokio::select! {
         outcome = work => outcome,
         never = server.accept(&listener, &mut clients) => never,
-        never = server.report_start(responses, starting) => never,
+        never = server.report_start(responses, starting, directory) => never,
         never = server.update_contexts(directory) => never,
         () = server.sample_while_reachable(directory) => Ok(Response::Discarded),
     };
@@ -142,6 +144,7 @@ impl Server {
         &self,
         mut responses: broadcast::Receiver<Response>,
         starting: mpsc::UnboundedSender<Response>,
+        directory: &RuntimeDir,
     ) -> ! {
         let mut state = self.state.clone();
         loop {
@@ -166,6 +169,8 @@ impl Server {
         });
         let _observed = observed.await;
         if let Some(status) = self.events.status(&self.info) {
+            // The status names the contexts, and `update_contexts` may not have had its turn.
+            self.write_contexts(directory, &status.access);
             let status = Box::new(status);
             let _sent = starting.send(Response::Status { status });
         }
@@ -193,14 +198,18 @@ impl Server {
         while state.changed().await.is_ok() {
             let access = state.borrow_and_update().access.clone();
             if let Some(access) = access.filter(|access| written.as_ref() != Some(access)) {
-                if let Err(error) = directory.write_contexts(&access) {
-                    let text = error.to_string();
-                    self.events.send(Response::Note { text });
-                }
+                self.write_contexts(directory, &access);
                 written = Some(access);
             }
         }
         std::future::pending().await
+    }
+
+    fn write_contexts(&self, directory: &RuntimeDir, access: &LabAccess) {
+        if let Err(error) = directory.write_contexts(access) {
+            let text = error.to_string();
+            self.events.send(Response::Note { text });
+        }
     }
 
     /// Reads a request and responds to it.

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::drill::{LabAccess, StepStatus};
-use crate::history::{Observation, WorkloadStatus};
+use lifeboat_check::history::{Observation, WorkloadStatus};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct LabStatus {
+pub(crate) struct LabStatus {
     pub name: String,
     pub server: String,
     /// Where the nodes run: `process` or `container`.
@@ -33,7 +33,7 @@ pub struct LabStatus {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StreamStatus {
+pub(crate) struct StreamStatus {
     pub stream: String,
     #[serde(default)]
     pub subjects: Vec<String>,
@@ -45,7 +45,7 @@ pub struct StreamStatus {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct FaultStatus {
+pub(crate) struct FaultStatus {
     pub what: String,
     pub node: String,
     pub seconds_ago: f64,

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 
 /// The minimum ratio of two recovery times that counts as a change.
@@ -72,10 +72,16 @@ pub struct RunSummary {
     pub lost: Option<u64>,
     /// Duration of the run.
     pub elapsed_seconds: f64,
+    /// The release that has judged the run. Only a track record has it, from format 3 on.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub lifeboat: Option<String>,
+    /// Number of acknowledged messages. Only a track record has it, from format 3 on.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub acknowledged: Option<u64>,
 }
 
 impl RunSummary {
-    fn new(run: &RunRecord) -> Self {
+    fn new(run: &Run) -> Self {
         let metrics = &run.report.metrics;
         // More digits would only make the file larger.
         let rounded = |seconds: f64| (seconds * 1000.0).round() / 1000.0;
@@ -87,7 +93,18 @@ impl RunSummary {
             write_outage_seconds: metrics.write_outage_seconds.map(rounded),
             lost: (metrics.unread_streams == 0).then_some(metrics.lost),
             elapsed_seconds: rounded(run.elapsed_seconds),
+            lifeboat: None,
+            acknowledged: None,
         }
+    }
+
+    fn is_same_run(&self, other: &Self) -> bool {
+        self.at == other.at
+            && self.result == other.result
+            && self
+                .elapsed_seconds
+                .total_cmp(&other.elapsed_seconds)
+                .is_eq()
     }
 }
 
@@ -156,7 +173,7 @@ impl Cell {
     }
 
     /// Whether all runs had an expected result.
-    pub fn is_as_expected(&self) -> bool {
+    pub(crate) fn is_as_expected(&self) -> bool {
         // Tables of earlier versions contain no history.
         let mut results = self.results();
         let mut history = self.history.iter();
@@ -172,7 +189,7 @@ impl Cell {
     }
 
     /// Compares the cell with the one of an earlier matrix, if any, or of another version.
-    pub fn change_since(&self, earlier: Option<&Self>) -> Option<Change> {
+    pub(crate) fn change_since(&self, earlier: Option<&Self>) -> Option<Change> {
         let Some(earlier) = earlier else {
             return Some(Change::New);
         };
@@ -186,7 +203,7 @@ impl Cell {
     }
 
     /// Summarizes the runs of one drill on one version. Returns nothing without runs.
-    pub(super) fn new(runs: &[&RunRecord]) -> Option<Self> {
+    pub(super) fn new(runs: &[&Run]) -> Option<Self> {
         // Summaries lack the numbers for the bounds of a known failure, so a run that broke one decides the expectation.
         let mut all = runs.iter();
         let not_excused = all.find(|run| run.expected.objection(&[]).is_some());
@@ -234,7 +251,7 @@ impl Cell {
         };
         let mut history = self.history;
         // The same run occurs twice if a directory is merged again after it has grown.
-        let is_new = |run: &RunSummary| !history.contains(run);
+        let is_new = |run: &RunSummary| !history.iter().any(|known| known.is_same_run(run));
         let new: Vec<_> = later.history.into_iter().filter(is_new).collect();
         history.extend(new);
         history.sort_by(|a, b| a.at.cmp(&b.at));
@@ -302,7 +319,7 @@ mod tests {
         assert!(!cell.is_as_expected());
     }
 
-    fn table(runs: &[RunRecord]) -> Table {
+    fn table(runs: &[Run]) -> Table {
         Table::from_runs(runs.iter().map(|run| ("description", run)))
     }
 
@@ -344,7 +361,7 @@ mod tests {
                 findings: Vec::new(),
             };
         }
-        let is_as_expected = |runs: &[RunRecord]| {
+        let is_as_expected = |runs: &[Run]| {
             let table = table(runs);
             table.cell("drill", "2.15.1").unwrap().is_as_expected()
         };

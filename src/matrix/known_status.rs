@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use super::cell::Cell;
 use super::table::Table;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::model::TestResult;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// Whether a known failure occurred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
@@ -82,7 +82,7 @@ impl RetestedFailure {
         retested.collect()
     }
 
-    pub(crate) fn in_runs<'a>(runs: impl IntoIterator<Item = &'a RunRecord>) -> Vec<Self> {
+    pub(crate) fn in_runs<'a>(runs: impl IntoIterator<Item = &'a Run>) -> Vec<Self> {
         Self::in_table(&Table::from_runs(runs.into_iter().map(|run| ("", run))))
     }
 }

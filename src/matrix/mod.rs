@@ -6,8 +6,6 @@
 
 mod cell;
 mod comparison;
-mod deprecated;
-mod digests;
 mod evidence;
 mod known_status;
 mod plan;
@@ -19,14 +17,14 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use cell::{Cell, Change, Range, RunSummary};
+pub(crate) use cell::RunSummary;
+pub use cell::{Cell, Change, Range};
 pub(crate) use comparison::{ComparedDrill, Comparison, Trend};
-pub use deprecated::*;
-pub(crate) use digests::CurrentDigests;
 pub(crate) use known_status::{KnownStatus, RetestedFailure};
+pub use plan::plan;
 pub(crate) use plan::repetitions;
-pub use plan::{Partition, PlannedRun, plan};
+pub(crate) use plan::{Partition, PlannedRun};
 pub(crate) use results::RUNS;
-pub use results::{Results, ResultsError, RunKey};
+pub(crate) use results::{Results, ResultsError, RunKey};
 pub(crate) use skipped::{PARTITION, SkipCause, SkipList, SkippedDrill, UNFINISHED, read_skipped};
 pub use table::{Row, Server, Table};

@@ -39,8 +39,8 @@ impl PlannedRun {
 /// One of several partitions of a matrix, such as `1/3`. Each machine runs one of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Partition {
-    number: usize,
-    count: usize,
+    pub(crate) number: usize,
+    pub(crate) count: usize,
 }
 
 impl Default for Partition {

@@ -9,13 +9,11 @@ use std::path::{Path, PathBuf};
 use semver::Version;
 use serde::{Deserialize, Serialize};
 
-use super::digests::CurrentDigests;
 use super::skipped::SkippedDrill;
-use crate::checker::RunRecord;
-use crate::compat::drill_data::documents::RUN_RECORD;
-use crate::scenario::{Catalog, Source};
-use lifeboat_archive::files;
-use lifeboat_archive::model::count;
+use crate::checker::Run;
+use crate::compat::{RUN_RECORD, complete_line_of_matrix};
+use crate::scenario::Source;
+use lifeboat_archive::internal::model::count;
 use lifeboat_check::format::{NEWEST_RESULT, as_result, check_format_up_to};
 
 /// Name of the file in the directory of a matrix.
@@ -48,7 +46,7 @@ struct Line {
     key: RunKey,
     /// Description of the scenario.
     about: String,
-    run: RunRecord,
+    run: Run,
     /// The release that has judged the run. It is written with the format of the line.
     #[serde(default, skip_serializing)]
     lifeboat: Option<String>,
@@ -93,10 +91,9 @@ pub enum ResultsError {
 
 /// The finished runs of a matrix.
 #[derive(Debug)]
-pub struct Results {
+pub(crate) struct Results {
     path: PathBuf,
     lines: Vec<Line>,
-    digests: CurrentDigests,
 }
 
 impl Results {
@@ -104,14 +101,13 @@ impl Results {
     ///
     /// # Errors
     /// [`ResultsError::NotEmpty`] if there are runs and `resume` is not set.
-    pub fn open(directory: &Path, resume: bool) -> Result<Self, ResultsError> {
+    pub(crate) fn open(directory: &Path, resume: bool) -> Result<Self, ResultsError> {
         std::fs::create_dir_all(directory).map_err(io_error(directory))?;
         let path = directory.join(FILE);
         if !path.exists() {
             return Ok(Self {
                 path,
                 lines: Vec::new(),
-                digests: CurrentDigests::default(),
             });
         }
         let (lines, complete_bytes) = read(&path)?;
@@ -125,32 +121,17 @@ impl Results {
         let file = OpenOptions::new().write(true).open(&path);
         file.and_then(|file| file.set_len(complete_bytes))
             .map_err(io_error(&path))?;
-        let mut digests = CurrentDigests::default();
-        add_digests(&mut digests, directory, &lines);
-        let mut results = Self {
-            path,
-            lines,
-            digests,
-        };
-        results.update_digests(&[]);
-        Ok(results)
+        Ok(Self { path, lines })
     }
 
     /// Merges the results of several directories. If two of them contain the same run, the later directory wins.
     ///
     /// # Errors
     /// [`ResultsError`] if one of the files cannot be read.
-    pub fn merge(directories: &[PathBuf]) -> Result<Self, ResultsError> {
-        let mut digests = CurrentDigests::default();
-        let mut parts = Vec::new();
+    pub(crate) fn merge(directories: &[PathBuf]) -> Result<Self, ResultsError> {
+        let mut merged: Vec<Line> = Vec::new();
         for directory in directories {
             let (lines, _) = read(&directory.join(FILE))?;
-            add_digests(&mut digests, directory, &lines);
-            parts.push(lines);
-        }
-        let mut merged: Vec<Line> = Vec::new();
-        for mut lines in parts {
-            update_digests(&mut lines, &digests);
             merged.retain(|known| lines.iter().all(|line| line.key != known.key));
             merged.extend(lines);
         }
@@ -165,28 +146,16 @@ impl Results {
         Ok(Self {
             path: PathBuf::new(),
             lines: merged,
-            digests,
         })
     }
 
-    /// Gives runs of earlier releases the current digests of these drills. The file is not changed.
-    pub(crate) fn update_digests(&mut self, sources: &[Source]) {
-        self.digests.add(sources);
-        update_digests(&mut self.lines, &self.digests);
-    }
-
-    /// Returns the current digests of the drills that ran.
-    pub(crate) fn digests(&self) -> &CurrentDigests {
-        &self.digests
-    }
-
     /// Returns the keys of all runs.
-    pub fn done(&self) -> BTreeSet<RunKey> {
+    pub(crate) fn done(&self) -> BTreeSet<RunKey> {
         self.lines.iter().map(|line| line.key.clone()).collect()
     }
 
     /// Returns all runs, each with the description of its scenario.
-    pub fn runs(&self) -> impl Iterator<Item = (&str, &RunRecord)> {
+    pub(crate) fn runs(&self) -> impl Iterator<Item = (&str, &Run)> {
         self.lines
             .iter()
             .map(|line| (line.about.as_str(), &line.run))
@@ -201,18 +170,18 @@ impl Results {
     }
 
     /// Returns each run with the release that has judged it.
-    pub(crate) fn runs_with_releases(&self) -> impl Iterator<Item = (&RunRecord, Option<&str>)> {
+    pub(crate) fn runs_with_releases(&self) -> impl Iterator<Item = (&Run, Option<&str>)> {
         let lines = self.lines.iter();
         lines.map(|line| (&line.run, line.lifeboat.as_deref()))
     }
 
     /// Keeps only the runs that match. The file is not changed.
-    pub fn retain(&mut self, matches: impl Fn(&RunKey) -> bool) {
+    pub(crate) fn retain(&mut self, matches: impl Fn(&RunKey) -> bool) {
         self.lines.retain(|line| matches(&line.key));
     }
 
     /// Updates the expected results to the known failures in the current scenarios.
-    pub fn update_expected_results(&mut self, sources: &[Source]) {
+    pub(crate) fn update_expected_results(&mut self, sources: &[Source]) {
         for line in &mut self.lines {
             let run = &mut line.run;
             let source = sources.iter().find(|source| {
@@ -231,13 +200,13 @@ impl Results {
     ///
     /// # Errors
     /// [`ResultsError::Io`] if the file cannot be written.
-    pub fn add(&mut self, key: RunKey, about: &str, run: RunRecord) -> Result<(), ResultsError> {
+    pub(crate) fn add(&mut self, key: RunKey, about: &str, run: Run) -> Result<(), ResultsError> {
         let about = about.to_owned();
         let line = Line {
             key,
             about,
             run,
-            lifeboat: Some(lifeboat_archive::release::version()),
+            lifeboat: Some(lifeboat_archive::internal::release::version()),
         };
         let write = || {
             let mut text = serde_json::to_string(&as_result(&line))?;
@@ -252,36 +221,6 @@ impl Results {
         write().map_err(io_error(&self.path))?;
         self.lines.push(line);
         Ok(())
-    }
-}
-
-/// Adds the digests of the drills that ran. Scenarios that are not built in are read from the artifacts.
-fn add_digests(digests: &mut CurrentDigests, directory: &Path, lines: &[Line]) {
-    let catalog = Catalog::built_in().ok();
-    let built_in = catalog.iter().flat_map(Catalog::all);
-    let names: BTreeSet<_> = lines.iter().map(|line| &line.key.scenario).collect();
-    digests.add(built_in.filter(|source| names.contains(&source.scenario.name)));
-    let mut found = BTreeSet::new();
-    for line in lines {
-        let read = || {
-            // The directory may have been moved since the run.
-            let run = Path::new(RUNS).join(line.run.artifacts.file_name()?);
-            let path = files::resolve_inside(directory, run.join("scenario.toml")).ok()?;
-            path.is_file().then(|| Source::read(&path).ok())?
-        };
-        if !found.contains(&line.key.scenario_digest)
-            && let Some(source) = read()
-        {
-            digests.add([&source]);
-            found.insert(&line.key.scenario_digest);
-        }
-    }
-}
-
-fn update_digests(lines: &mut [Line], digests: &CurrentDigests) {
-    for line in lines {
-        digests.update(&mut line.key.scenario_digest);
-        digests.update(&mut line.run.drill_digest);
     }
 }
 
@@ -301,11 +240,12 @@ fn read(path: &Path) -> Result<(Vec<Line>, u64), ResultsError> {
         // A later release may have resumed the matrix, so each line has its own format.
         check_format_up_to(line.as_bytes(), NEWEST_RESULT).map_err(io_error(path))?;
         let line = RUN_RECORD.parse_inside("run", line.as_bytes());
-        let line = line.map_err(|source| ResultsError::InvalidRun {
+        let mut line: Line = line.map_err(|source| ResultsError::InvalidRun {
             path: path.to_owned(),
             line: index + 1,
             source,
         })?;
+        complete_line_of_matrix(&mut line.run);
         lines.push(line);
     }
     Ok((lines, complete_bytes as u64))
@@ -326,6 +266,45 @@ mod tests {
             runtime: String::from("process"),
             round,
         }
+    }
+
+    #[test]
+    fn a_line_of_an_earlier_release_gets_the_details_of_its_artifacts() {
+        let directory = tempfile::tempdir().unwrap();
+        let result = include_str!("../../tests/compat/samples/result-4/drill/runbook/result.json");
+        std::fs::write(directory.path().join(Run::FILE), result).unwrap();
+        let earlier = Run {
+            artifacts: directory.path().to_owned(),
+            recovery: None,
+            coverage: Vec::new(),
+            ..serde_json::from_str(result).unwrap()
+        };
+        let mut results = Results::open(directory.path(), false).unwrap();
+        results.add(key("a", 1), "description", earlier).unwrap();
+
+        let merged = Results::merge(&[directory.path().to_owned()]).unwrap();
+        let (_, run) = merged.runs().next().unwrap();
+        assert!(
+            run.recovery.is_some() && !run.coverage.is_empty(),
+            "{run:?}"
+        );
+    }
+
+    #[test]
+    fn a_line_has_the_whole_run_without_its_artifacts() {
+        let directory = tempfile::tempdir().unwrap();
+        let result = include_str!("../../tests/compat/samples/result-4/drill/runbook/result.json");
+        let run: Run = serde_json::from_str(result).unwrap();
+        let mut results = Results::open(directory.path(), false).unwrap();
+        results
+            .add(key("a", 1), "description", run.clone())
+            .unwrap();
+
+        let merged = Results::merge(&[directory.path().to_owned()]).unwrap();
+        let (_, stored) = merged.runs().next().unwrap();
+        assert!(stored.cause.is_some() && stored.recovery.is_some());
+        assert_eq!(stored.cause, run.cause);
+        assert_eq!(stored.coverage, run.coverage);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Creates run records for the tests of this module.
 
 use super::table::Table;
-use crate::checker::{CheckReport, Finding, Metrics, RunRecord};
+use crate::checker::{CheckReport, Finding, Metrics, Run};
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 
 pub(super) const OLD: &str = "2.14.6";
@@ -15,11 +15,11 @@ pub(super) fn table(old: &str, new: &str) -> Table {
 
 /// Creates a run for each letter: `.` passes, `S` passes slowly, `d` has a damaged replica, `l` loses 10 messages, `L`
 /// loses 1000, and `?` is inconclusive.
-pub(super) fn runs(server: &str, letters: &str) -> Vec<RunRecord> {
+pub(super) fn runs(server: &str, letters: &str) -> Vec<Run> {
     let failed = |kind, lost| {
         let (result, text) = (TestResult::Fail, String::new());
         let mut run = run(server, result, 4.0);
-        run.report.findings.push(Finding { kind, result, text });
+        run.report.findings.push(Finding::new(kind, result, &text));
         run.report.metrics.lost = lost;
         run
     };
@@ -35,8 +35,8 @@ pub(super) fn runs(server: &str, letters: &str) -> Vec<RunRecord> {
 }
 
 /// Creates a run of the scenario `drill`, whose expected result is `pass`.
-pub(super) fn run(server: &str, result: TestResult, recovery: f64) -> RunRecord {
-    RunRecord {
+pub(super) fn run(server: &str, result: TestResult, recovery: f64) -> Run {
+    Run {
         scenario: String::from("drill"),
         guarantee: String::from("replica-repair"),
         drill_digest: String::new(),
@@ -61,5 +61,11 @@ pub(super) fn run(server: &str, result: TestResult, recovery: f64) -> RunRecord 
         },
         elapsed_seconds: 20.0,
         artifacts: "runs/1".into(),
+        recovery: None,
+        apps: Vec::new(),
+        delivery: None,
+        coverage: Vec::new(),
+        cause: None,
+        servers: Vec::new(),
     }
 }

@@ -6,12 +6,12 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use lifeboat_archive::files;
+use lifeboat_archive::internal::files;
 use lifeboat_check::format::check_format;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::RunRecord;
+use crate::checker::Run;
 
 /// The [`SkipList`] of a matrix before its first run. It is removed after the last run.
 pub(crate) const UNFINISHED: &str = "unfinished.json";
@@ -61,8 +61,8 @@ impl SkippedDrill {
     }
 
     /// Whether fewer runs than planned are among these.
-    pub(crate) fn lacks_runs<'a>(&self, runs: impl IntoIterator<Item = &'a RunRecord>) -> bool {
-        let is_own = |run: &&RunRecord| {
+    pub(crate) fn lacks_runs<'a>(&self, runs: impl IntoIterator<Item = &'a Run>) -> bool {
+        let is_own = |run: &&Run| {
             run.scenario == self.scenario && self.server.iter().all(|server| *server == run.server)
         };
         runs.into_iter().filter(is_own).count() < self.planned_runs

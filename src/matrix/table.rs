@@ -7,9 +7,8 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 use super::cell::Cell;
-use super::digests::CurrentDigests;
 use super::results::RunKey;
-use crate::checker::RunRecord;
+use crate::checker::Run;
 
 /// The table of a matrix, as it is stored in files. Later versions only add keys.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -43,11 +42,11 @@ pub struct Row {
 }
 
 /// The runs of one drill, by server version.
-type RunsByServer<'a> = BTreeMap<&'a str, Vec<&'a RunRecord>>;
+type RunsByServer<'a> = BTreeMap<&'a str, Vec<&'a Run>>;
 
 impl Table {
     /// Summarizes runs. Each comes with the description of its scenario.
-    pub fn from_runs<'a>(runs: impl IntoIterator<Item = (&'a str, &'a RunRecord)>) -> Self {
+    pub fn from_runs<'a>(runs: impl IntoIterator<Item = (&'a str, &'a Run)>) -> Self {
         let mut servers: BTreeMap<(Option<Version>, &str), &str> = BTreeMap::new();
         let mut drills: BTreeMap<(&str, &str), (&str, RunsByServer<'_>)> = BTreeMap::new();
         for (about, run) in runs {
@@ -97,7 +96,7 @@ impl Table {
     }
 
     /// Returns the number of runs with the same scenario and server binary as `run`.
-    pub fn run_count(&self, run: &RunKey) -> usize {
+    pub(crate) fn run_count(&self, run: &RunKey) -> usize {
         let is_same_binary =
             |server: &Server| server.version == run.server && server.sha256 == run.server_sha256;
         let cell = self.cell(&run.scenario, &run.server);
@@ -146,16 +145,24 @@ impl Table {
         self
     }
 
-    /// Replaces the digests of earlier releases.
-    pub(crate) fn with_digests(mut self, digests: &CurrentDigests) -> Self {
-        let cells = self.rows.iter_mut().flat_map(|row| row.cells.values_mut());
-        cells.for_each(|cell| digests.update(&mut cell.drill_digest));
-        self
+    /// Adds what a track record keeps of a run that the table has. `release` has judged the run.
+    pub(crate) fn add_details(&mut self, run: &Run, release: Option<&str>) {
+        let rows = self
+            .rows
+            .iter_mut()
+            .filter(|row| row.scenario == run.scenario);
+        let cells = rows.filter_map(|row| row.cells.get_mut(&run.server));
+        for summary in cells.flat_map(|cell| &mut cell.history) {
+            if summary.at == run.began_at {
+                summary.lifeboat = release.map(str::to_owned);
+                summary.acknowledged = Some(run.report.metrics.acknowledged);
+            }
+        }
     }
 
     /// Removes the paths of artifacts, for a file that outlives them.
     #[must_use]
-    pub fn without_artifacts(mut self) -> Self {
+    pub(crate) fn without_artifacts(mut self) -> Self {
         for row in &mut self.rows {
             for cell in row.cells.values_mut() {
                 cell.artifacts = None;

@@ -7,16 +7,16 @@ use semver::Version;
 
 use super::sample::{NEW, OLD, runs};
 use super::*;
-use crate::checker::{CheckReport, Finding, Metrics, RunRecord};
+use crate::checker::{CheckReport, Finding, Metrics, Run};
 use crate::model::{ExpectedResult, TestResult};
 use crate::scenario::{Catalog, Source};
 
-fn table(runs: &[RunRecord]) -> Table {
+fn table(runs: &[Run]) -> Table {
     Table::from_runs(runs.iter().map(|run| ("description", run)))
 }
 
 /// Runs of a drill with a known failure that was last measured on the old version.
-fn known_runs(letters: &str) -> Vec<RunRecord> {
+fn known_runs(letters: &str) -> Vec<Run> {
     let known = ExpectedResult {
         result: TestResult::Fail,
         because: Some(String::from("a defect")),
@@ -126,7 +126,7 @@ fn track_record() -> Table {
 #[test]
 fn every_recorded_run_is_as_expected() {
     let (catalog, record) = (Catalog::built_in().unwrap(), track_record());
-    let details = crate::compat::track_record::RunDetails::parse(&track_record_file()).unwrap();
+
     let (mut unexpected, mut losses) = (Vec::new(), 0);
     for (row, version, cell) in record.cells() {
         let source = catalog.find(&row.scenario).unwrap();
@@ -134,14 +134,15 @@ fn every_recorded_run_is_as_expected() {
             let (result, lost) = (run.result, run.lost.unwrap_or(0));
             let finding = |&kind| {
                 let text = String::new();
-                Finding { kind, result, text }
+                Finding::new(kind, result, &text)
             };
-            let recorded = details.of_run(&run.at).unwrap().acknowledged;
+
             let report = CheckReport {
                 result,
                 findings: run.failed_by.iter().map(finding).collect(),
                 metrics: Metrics {
-                    acknowledged: recorded
+                    acknowledged: run
+                        .acknowledged
                         .unwrap_or_else(|| estimate_acknowledged(&source, run).max(lost)),
                     lost,
                     ..Metrics::default()

@@ -1,12 +1,11 @@
 //! The streams and consumers with which an upgrade is tried.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 
-use lifeboat_archive::model::config::{ConsumerConfig, StreamConfig};
-use lifeboat_archive::model::upstreams;
+use lifeboat_archive::internal::model::config::{ConsumerConfig, StreamConfig};
+use lifeboat_archive::internal::model::upstreams;
 use lifeboat_compare::Template;
-use lifeboat_engine::config_files::{ConfigFilesError, read_all};
+use lifeboat_engine::internal::config_files::SavedConfigs;
 use serde_json::{Map, Value, json};
 
 use crate::scenario::Stage;
@@ -44,8 +43,7 @@ impl Account {
     /// The definitions of an account with each kind of stream that all supported servers have.
     pub(crate) const STANDARD: &str = include_str!("standard.json");
 
-    pub(crate) fn read(paths: &[PathBuf]) -> Result<Self, ConfigFilesError> {
-        let saved = read_all(paths)?;
+    pub(crate) fn of(saved: &SavedConfigs) -> Self {
         let streams = saved.streams().map(|(name, config)| {
             (
                 name.to_owned(),
@@ -61,7 +59,7 @@ impl Account {
                 stream.consumers.push(config);
             }
         }
-        Ok(Self { streams })
+        Self { streams }
     }
 
     pub(crate) fn names(&self) -> BTreeSet<String> {
@@ -215,7 +213,7 @@ impl Account {
     pub(crate) fn sketch(streams: &Value) -> Self {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), streams.to_string()).unwrap();
-        Self::read(&[file.path().to_owned()]).unwrap()
+        Self::of(&lifeboat_engine::internal::config_files::read(file.path()).unwrap())
     }
 }
 

@@ -20,7 +20,7 @@ mod usage;
 pub(crate) use account::Account;
 pub(crate) use change::{Change, Evidence};
 pub(crate) use defects::{KnownDefect, find_defects};
-pub(crate) use qualification::{Qualification, Refusal};
+pub(crate) use qualification::{Check, Qualification, Refusal, Unfinished};
 pub(crate) use recorded::features_in_history;
 pub(crate) use run::Run;
 pub(crate) use stage::{Doubt, Example, StageReport, StageRuns, StageVerdict, judge_stages};

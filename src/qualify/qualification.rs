@@ -30,11 +30,43 @@ pub(crate) struct Qualification {
     #[serde(skip)]
     pub(crate) changes: Vec<Change>,
     pub(crate) requires_way_back: bool,
-    /// What was not tried.
+    /// The checks that were planned, and could not run.
+    pub(crate) unfinished: Vec<Unfinished>,
+    /// What is left out on purpose.
     pub(crate) notes: Vec<String>,
     /// Where the drills, runs and differences are.
     #[serde(skip)]
     pub(crate) directory: PathBuf,
+}
+
+/// A check that could have rejected the upgrade.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Unfinished {
+    pub(crate) check: Check,
+    pub(crate) reason: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Check {
+    Definitions,
+    Answers,
+}
+
+impl Check {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Definitions => "definitions",
+            Self::Answers => "answers",
+        }
+    }
+
+    pub(crate) fn unfinished(self, reason: impl Into<String>) -> Unfinished {
+        Unfinished {
+            check: self,
+            reason: reason.into(),
+        }
+    }
 }
 
 /// A stream, or consumers of it, that only the old version creates.

@@ -2,7 +2,7 @@
 
 use lifeboat_compare::Features;
 
-use crate::history::{AppEvent, AppPublish, ConsumerRules, Event, TimedEvent};
+use lifeboat_check::history::{AppEvent, AppPublish, ConsumerRules, Event, TimedEvent};
 
 pub(crate) fn features_in_history(events: &[TimedEvent]) -> Features {
     let mut features = Features::default();

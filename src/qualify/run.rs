@@ -27,13 +27,10 @@ pub(super) enum Symptom {
 }
 
 impl Run {
-    pub(crate) fn read(
-        checker::Run { record, details }: checker::Run,
-        streams: &BTreeSet<String>,
-    ) -> Self {
-        let coverage = details.coverage.into_iter();
+    pub(crate) fn read(record: checker::Run, streams: &BTreeSet<String>) -> Self {
+        let coverage = record.coverage.iter();
         let failed = coverage.filter(|part| part.result == TestResult::Fail);
-        let parts: Vec<_> = failed.map(|part| part.name).collect();
+        let parts: Vec<_> = failed.map(|part| part.name.clone()).collect();
         let words = parts.iter().flat_map(|part| part.split(' '));
         let streams = words
             .filter_map(|word| streams.get(word))
@@ -71,7 +68,8 @@ impl Run {
         self.result != TestResult::Inconclusive && !self.findings.iter().any(ends_early)
     }
 
-    /// `.` passes, `?` is inconclusive, `!` has a failed step, and a letter has lost messages of that stream.
+    /// `.` passes, `?` is inconclusive, `!` has a failed step, and a letter has lost messages of that stream. With `b`,
+    /// stream B has another kind of failure.
     #[cfg(test)]
     pub(crate) fn sketch(outcome: char) -> Self {
         let (result, kind, text) = match outcome {
@@ -86,6 +84,11 @@ impl Run {
                 FindingKind::StepFailed,
                 String::from("step 4 failed: no leader after 60 s"),
             ),
+            'b' => (
+                TestResult::Fail,
+                FindingKind::ServerPanicked,
+                String::from("stream B: n1 panicked"),
+            ),
             _ => (
                 TestResult::Fail,
                 FindingKind::LostSuffix,
@@ -94,7 +97,7 @@ impl Run {
         };
         let streams: BTreeSet<_> = outcome
             .is_alphabetic()
-            .then(|| outcome.to_string())
+            .then(|| outcome.to_uppercase().to_string())
             .into_iter()
             .collect();
         let symptoms = streams
@@ -106,7 +109,7 @@ impl Run {
             result,
             symptoms: symptoms.filter(|_| result == TestResult::Fail).collect(),
             streams,
-            findings: vec![Finding { kind, result, text }],
+            findings: vec![Finding::new(kind, result, &text)],
             log_errors: BTreeMap::new(),
             artifacts: PathBuf::from("qualify/runs/RUN"),
         }

@@ -37,6 +37,8 @@ pub(crate) enum Doubt {
     SingleFailure,
     UnfinishedRuns,
     UnfinishedControl,
+    /// A way back fails as the old version does, which would hide a failure of its own.
+    OldFailure,
 }
 
 /// The run that shows a problem best.
@@ -78,7 +80,8 @@ pub(crate) fn judge_stages(stages: &[StageRuns]) -> Vec<StageReport> {
 
 struct Judge<'a> {
     runs: &'a StageRuns,
-    old_symptoms: BTreeSet<&'a Symptom>,
+    /// The controls whose failures count as old ones.
+    controls: Vec<&'a Run>,
     old_log_errors: BTreeSet<&'a String>,
 }
 
@@ -87,10 +90,7 @@ impl<'a> Judge<'a> {
         let complete = all_controls.iter().copied().filter(|run| run.is_complete());
         Self {
             runs,
-            old_symptoms: complete
-                .chain(&runs.control)
-                .flat_map(|run| &run.symptoms)
-                .collect(),
+            controls: complete.chain(&runs.control).collect(),
             old_log_errors: all_controls
                 .iter()
                 .flat_map(|run| run.log_errors.keys())
@@ -98,9 +98,19 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn new_symptoms(&self, run: &'a Run) -> impl Iterator<Item = &'a Symptom> {
-        let symptoms = run.symptoms.iter();
-        symptoms.filter(|symptom| !self.old_symptoms.contains(symptom))
+    /// Returns the symptoms that the most similar control lacks.
+    ///
+    /// Suppose that one control loses messages of A, and another one reorders those of B. Lost messages of B are still new.
+    fn new_symptoms(&self, run: &'a Run) -> Vec<&'a Symptom> {
+        let controls = self.controls.iter();
+        controls
+            .map(|control| {
+                run.symptoms
+                    .difference(&control.symptoms)
+                    .collect::<Vec<_>>()
+            })
+            .min_by_key(Vec::len)
+            .unwrap_or_else(|| run.symptoms.iter().collect())
     }
 
     fn verdict(&self) -> Result<StageVerdict, Doubt> {
@@ -122,19 +132,22 @@ impl<'a> Judge<'a> {
             Err(Doubt::SingleFailure)
         } else if complete * 2 <= upgraded.len() {
             Err(Doubt::UnfinishedRuns)
-        } else if upgraded.iter().any(|run| run.result == TestResult::Fail) {
-            Ok(StageVerdict::OldProblem)
-        } else {
+        } else if upgraded.iter().all(|run| run.result != TestResult::Fail) {
             Ok(StageVerdict::Pass)
+        } else if self.runs.stage.is_way_back() {
+            Err(Doubt::OldFailure)
+        } else {
+            Ok(StageVerdict::OldProblem)
         }
     }
 
     /// A panic and the new kinds of findings come first.
-    fn describe(&self, run: &Run) -> Example {
+    fn describe(&self, run: &'a Run) -> Example {
+        let new_symptoms = self.new_symptoms(run);
         let mut findings: Vec<_> = run.findings.iter().collect();
         findings.retain(|finding| finding.result != TestResult::Pass);
         findings.sort_by_key(|finding| {
-            let is_old = self.old_symptoms.contains(&Symptom::Kind(finding.kind));
+            let is_old = !new_symptoms.contains(&&Symptom::Kind(finding.kind));
             let is_doubt = finding.result != TestResult::Fail;
             (
                 is_doubt,
@@ -163,7 +176,7 @@ impl<'a> Judge<'a> {
     fn report(&self) -> StageReport {
         let runs = self.runs;
         let example = runs.upgraded.iter().max_by_key(|run| {
-            let new_symptoms = self.new_symptoms(run).count();
+            let new_symptoms = self.new_symptoms(run).len();
             (new_symptoms, run.symptoms.len(), !run.is_complete())
         });
         let old_failure = runs
@@ -221,6 +234,8 @@ mod tests {
     #[case("?.. ...", StageVerdict::Pass)]
     #[case("A.B ...", StageVerdict::NewProblem)]
     #[case("BBB AAA", StageVerdict::NewProblem)]
+    #[case("BBB Ab.", StageVerdict::NewProblem)]
+    #[case("Ab. Ab.", StageVerdict::OldProblem)]
     #[case("AAA A..", StageVerdict::OldProblem)]
     #[case("A.. ...", StageVerdict::Unknown)]
     #[case("AAA ???", StageVerdict::Unknown)]

@@ -6,7 +6,7 @@ use lifeboat_compare::{Features, Rank, Regression};
 
 use super::change::{Change, Evidence};
 use super::defects::KnownDefect;
-use super::qualification::{Qualification, Refusal};
+use super::qualification::{Qualification, Refusal, Unfinished};
 use super::stage::{Example, StageReport, StageVerdict};
 use super::usage::Usage;
 use crate::model::TestResult;
@@ -28,6 +28,7 @@ pub(crate) enum Topic<'a> {
     /// The drills in which the same streams have failed.
     NewProblem(Vec<&'a StageReport>, Option<&'a KnownDefect>),
     Unclear(&'a StageReport),
+    Unfinished(&'a Unfinished),
     Refusal(&'a Refusal),
     Change(&'a Change, Option<&'a KnownDefect>),
     OldProblem(OldProblem<'a>),
@@ -85,7 +86,7 @@ impl Topic<'_> {
     pub(crate) fn list(&self) -> List {
         match self {
             Self::NewProblem(..) | Self::Refusal(_) => List::Breaks,
-            Self::Unclear(_) => List::Unknown,
+            Self::Unclear(_) | Self::Unfinished(_) => List::Unknown,
             Self::Change(change, _) if change.concerns_team() => match change.evidence {
                 Some(Evidence::Regression(_)) => List::Breaks,
                 Some(Evidence::Improvement(_)) => List::Fixed,
@@ -107,9 +108,11 @@ impl Topic<'_> {
             | Self::Change(_, defect)
             | Self::OldProblem(OldProblem { defect, .. }) => *defect,
             Self::NewDefect(defect) | Self::FixedDefect(defect) => Some(*defect),
-            Self::Unclear(_) | Self::Refusal(_) | Self::LogErrors(_) | Self::OtherChanges(_) => {
-                None
-            }
+            Self::Unclear(_)
+            | Self::Unfinished(_)
+            | Self::Refusal(_)
+            | Self::LogErrors(_)
+            | Self::OtherChanges(_) => None,
         };
         defect.is_some_and(|defect| defect.page == known.page)
     }
@@ -137,6 +140,7 @@ impl Qualification {
             self.deciding_stages(StageVerdict::Unknown)
                 .map(Topic::Unclear),
         );
+        topics.extend(self.unfinished.iter().map(Topic::Unfinished));
         topics.extend(self.old_problems().into_iter().map(Topic::OldProblem));
         let (changes, others) = self.changes();
         topics.extend(changes);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_compare::Features;
 use serde_json::Value;
 

@@ -4,11 +4,13 @@ use serde_json::{Value, json};
 
 use super::backup::{defect_lines, result_text, sealed_text, stream_text, verification_json};
 use super::text_table;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{AccountInfo, AccountRecord, AccountReport, VerifyResult};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{
+    AccountInfo, AccountRecord, AccountReport, VerifyResult,
+};
 
 /// Formats the verification of an account backup: the result, then each stream. Those with defects come first.
-pub fn account_verification_text(report: &AccountReport) -> String {
+pub(crate) fn account_verification_text(report: &AccountReport) -> String {
     let (sound, defective): (Vec<_>, Vec<_>) =
         (report.streams.iter()).partition(|stream| stream.result == VerifyResult::Sound);
     let mut streams = count(report.streams.len() as u64, "stream");
@@ -27,7 +29,7 @@ pub fn account_verification_text(report: &AccountReport) -> String {
 }
 
 /// Converts the verification of an account backup to JSON.
-pub fn account_verification_json(report: &AccountReport) -> Value {
+pub(crate) fn account_verification_json(report: &AccountReport) -> Value {
     let streams: Vec<Value> = report.streams.iter().map(verification_json).collect();
     json!({
         "path": report.path,
@@ -40,7 +42,7 @@ pub fn account_verification_json(report: &AccountReport) -> Value {
 }
 
 /// Formats the contents of an account backup as a table.
-pub fn account_text(info: &AccountInfo) -> String {
+pub(crate) fn account_text(info: &AccountInfo) -> String {
     let mut table = text_table();
     table.set_header([
         "stream",

@@ -3,14 +3,15 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_engine::audit::{
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{self, Allowances, Findings, Topic, topics};
+use lifeboat_engine::internal::audit::{
     Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
     Unchecked, age, coverage, messages_since,
 };
 
 /// A finished audit.
-pub struct AuditView<'a> {
+pub(crate) struct AuditView<'a> {
     /// The state that was collected.
     pub facts: &'a Facts,
     /// The findings, ordered by severity.
@@ -27,6 +28,7 @@ pub(crate) struct AuditReport<'a> {
     /// Only in the audit of a system, whose `view` has no streams.
     pub(super) system: Option<&'a SystemAudit>,
     accounts: Vec<(&'a str, &'a AuditView<'a>)>,
+    pub(super) allowances: Allowances,
 }
 
 #[derive(Serialize)]
@@ -45,11 +47,26 @@ pub(super) struct Row<'a> {
     /// Whether data is gone already.
     #[serde(skip)]
     pub(super) is_loss: bool,
+    /// Whether it is a repair that is running, or a loss that can have a harmless explanation.
+    #[serde(skip)]
+    pub(super) is_undecided: bool,
+    #[serde(skip)]
+    topic: Topic,
+    /// Whether `--allow` accepts it. It is a note then.
+    #[serde(rename = "allowed", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_allowed: bool,
 }
 
-/// Converts an audit to JSON. Later versions only add keys.
-pub fn audit_json(view: &AuditView<'_>) -> Value {
-    AuditReport::new(view, &[]).json()
+impl Row<'_> {
+    /// Returns `ACCOUNT/STREAM`, without the parts that it lacks.
+    pub(super) fn path(&self) -> String {
+        let parts: Vec<_> = self.account.into_iter().chain(self.stream).collect();
+        parts.join("/")
+    }
+
+    fn finding(&self, topic: Topic) -> finding::Finding {
+        finding::Finding::new(topic, self.detail).of_stream(&self.path())
+    }
 }
 
 impl<'a> AuditReport<'a> {
@@ -63,6 +80,9 @@ impl<'a> AuditReport<'a> {
             node: None,
             detail: &one.detail,
             is_loss: true,
+            is_undecided: one.severity < Severity::Critical,
+            topic: one.kind.topic(),
+            is_allowed: false,
         });
         let findings = view.findings.iter().map(|one| Row {
             severity: one.severity,
@@ -73,6 +93,9 @@ impl<'a> AuditReport<'a> {
             node: one.node.as_deref(),
             detail: &one.detail,
             is_loss: false,
+            is_undecided: one.is_undecided(),
+            topic: one.kind.topic(),
+            is_allowed: false,
         });
         let mut rows: Vec<_> = findings.chain(absences).collect();
         rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
@@ -81,6 +104,7 @@ impl<'a> AuditReport<'a> {
             rows,
             system: None,
             accounts: Vec::new(),
+            allowances: Allowances::default(),
         }
     }
 
@@ -112,13 +136,44 @@ impl<'a> AuditReport<'a> {
             node: Some(&*one.node).filter(|node| !node.is_empty()),
             detail: &one.detail,
             is_loss: false,
+            is_undecided: false,
+            topic: one.kind.topic(),
+            is_allowed: false,
         }));
         self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
         self
     }
 
-    pub(crate) fn worst(&self) -> Option<Severity> {
-        self.rows.first().map(|row| row.severity)
+    /// Turns the findings that the user accepts into notes.
+    pub(crate) fn allowing(mut self, allowances: &Allowances) -> Self {
+        for row in &mut self.rows {
+            let is_covered = |topic| allowances.covers(&row.finding(topic));
+            if is_covered(row.topic) || (row.is_undecided && is_covered(topics::UNDECIDED)) {
+                row.severity = Severity::Note;
+                row.is_undecided = false;
+                row.is_allowed = true;
+            }
+        }
+        self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
+        self.allowances.clone_from(allowances);
+        self
+    }
+
+    /// Returns what decides the exit code: the findings from the `least` severity on, the undecided ones, and the gaps. Without a
+    /// severity, only the gaps count.
+    pub(crate) fn findings(&self, least: Option<Severity>) -> Findings {
+        let rows = self.rows.iter().filter(|row| !row.is_allowed);
+        let findings = rows.filter_map(|row| {
+            if row.severity >= least? {
+                Some(row.finding(row.topic))
+            } else {
+                row.is_undecided.then(|| row.finding(topics::UNDECIDED))
+            }
+        });
+        let unchecked = self.unchecked();
+        findings
+            .chain(unchecked.iter().flat_map(Unchecked::findings))
+            .collect()
     }
 
     /// Returns the number of findings with a severity.
@@ -153,10 +208,8 @@ impl<'a> AuditReport<'a> {
     pub(crate) fn unchecked(&self) -> Vec<Unchecked> {
         let mut all = self.view.facts.unchecked.clone();
         for (name, view) in &self.accounts {
-            all.extend(view.facts.unchecked.iter().map(|one| Unchecked {
-                what: format!("account {name}: {}", one.what),
-                ..*one
-            }));
+            let checks = view.facts.unchecked.iter().cloned();
+            all.extend(checks.map(|check| check.in_account(name)));
         }
         all
     }

@@ -2,18 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::model::{count, list_names};
-use lifeboat_drill::summary::fold_equal;
-use lifeboat_engine::audit::{Severity, SystemAudit, Unchecked};
-use lifeboat_engine::system::Quorum;
+use lifeboat_archive::internal::model::{count, list_names};
+use lifeboat_drill::internal::summary::fold_equal;
+use lifeboat_engine::internal::audit::{Severity, SystemAudit, Unchecked};
+use lifeboat_engine::internal::system::Quorum;
 
-use super::audit::{AuditReport, AuditView, Row};
+use super::audit::{AuditReport, Row};
 use super::layout::Detail;
-
-/// Formats an audit: a summary, all findings, and the checks that were not made.
-pub fn audit_text(view: &AuditView<'_>) -> String {
-    AuditReport::new(view, &[]).text(Detail::Full)
-}
 
 impl AuditReport<'_> {
     pub(crate) fn text(&self, detail: Detail) -> String {
@@ -45,12 +40,24 @@ impl AuditReport<'_> {
             .iter()
             .filter(|row| row.severity == Severity::Critical);
         let (losses, risks): (Vec<_>, Vec<_>) = critical.partition(|row| row.is_loss);
+        let undecided = self.rows.iter().filter(|row| row.is_undecided);
+        let (doubts, repairs): (Vec<_>, Vec<_>) = undecided.partition(|row| row.is_loss);
+        let mut gaps = self.unchecked();
+        gaps.retain(|check| check.is_open(&self.allowances));
         let verdict = if !losses.is_empty() {
             format!("Data is missing from {}", list_places(&losses))
         } else if !risks.is_empty() {
             format!("Action is needed for {}", list_places(&risks))
-        } else if self.unchecked().iter().any(|check| check.no_response) {
+        } else if !doubts.is_empty() {
+            format!("Data may be missing from {}", list_places(&doubts))
+        } else if !repairs.is_empty() {
+            format!("The repair of {} has not finished", list_places(&repairs))
+        } else if gaps.iter().any(|check| check.no_response) {
             String::from("The result is unknown, because a check got no answer")
+        } else if !gaps.is_empty() {
+            String::from(
+                "The result is unknown, because a check that could reveal a loss has not run",
+            )
         } else if self.count(Severity::Warning) > 0 {
             String::from("The audit has only warnings")
         } else {
@@ -77,7 +84,7 @@ impl AuditReport<'_> {
 
 fn list_places(rows: &[&Row<'_>]) -> String {
     let places = rows.iter().map(|row| match row.stream {
-        Some(_) => path_of(row),
+        Some(_) => row.path(),
         None => row.node.or(row.account).unwrap_or("the cluster").to_owned(),
     });
     list_names(places.collect::<BTreeSet<_>>())
@@ -90,23 +97,17 @@ fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
         let foldable = group
             .iter()
             .filter(|row| detail == Detail::Brief && row.stream.is_some() && !row.is_loss);
-        let paths: BTreeSet<_> = foldable.map(path_of).collect();
+        let paths: BTreeSet<_> = foldable.map(Row::path).collect();
         let paths: Vec<_> = paths.iter().map(String::as_str).collect();
         fold_equal(group.iter().map(finding_line), &paths)
     });
     lines.collect()
 }
 
-fn path_of(row: &Row<'_>) -> String {
-    let parts: Vec<_> = row.account.into_iter().chain(row.stream).collect();
-    parts.join("/")
-}
-
 /// Shortens the details of a healthy result, because a daily page of them teaches users to skip the output.
 pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String> {
     const MAX_LINES: usize = 3;
-    let (routine, unusual): (Vec<_>, Vec<_>) =
-        unchecked.iter().partition(|check| check.is_routine());
+    let (routine, unusual): (Vec<_>, Vec<_>) = unchecked.iter().partition(|check| check.is_routine);
     let mut lines: Vec<_> = unusual.into_iter().map(unchecked_line).collect();
     lines.extend(notes);
     lines.extend(routine.into_iter().map(unchecked_line));
@@ -125,7 +126,8 @@ pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {
     } else {
         "not checked"
     };
-    format!("{label}: {}", unchecked.what)
+    let name = unchecked.gap.map(|topic| format!(" [{}]", topic.name()));
+    format!("{label}: {}{}", unchecked.what, name.unwrap_or_default())
 }
 
 pub(super) fn meta_group_line(group: Quorum) -> String {
@@ -160,16 +162,16 @@ fn quorum_lines(system: &SystemAudit) -> Vec<String> {
 }
 
 fn finding_line(finding: &Row<'_>) -> String {
-    let path = path_of(finding);
+    let path = finding.path();
     let subject = match finding.consumer {
         _ if path.is_empty() => path,
         Some(consumer) => format!(" {path} > {consumer}"),
         None => format!(" {path}"),
     };
-    format!(
-        "{:8} {}{subject}: {}",
-        finding.severity.name(),
-        finding.kind,
-        finding.detail
-    )
+    let label = if finding.is_allowed {
+        "allowed"
+    } else {
+        finding.severity.name()
+    };
+    format!("{label:8} {}{subject}: {}", finding.kind, finding.detail)
 }

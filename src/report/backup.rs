@@ -8,10 +8,11 @@ use comfy_table::Table;
 use serde_json::{Map, Value, json};
 
 use super::{align_right, text_table};
-use crate::compat::backup_output::INFO_STREAM;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupInfo, VerifyReport, VerifyResult};
-use lifeboat_archive::{Compression, Defect, Defects, Level, Message, Severity, time_text};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{BackupInfo, VerifyReport, VerifyResult};
+use lifeboat_archive::internal::{
+    Compression, Defect, Defects, Level, Message, Severity, time_text,
+};
 
 /// The number of defects that are shown. `--json` contains more.
 const MAX_DEFECTS: usize = 50;
@@ -26,7 +27,7 @@ pub(super) fn stream_text(report: &VerifyReport) -> String {
 }
 
 /// Formats the verification of a stream backup: the result, then the defects.
-pub fn verification_text(report: &VerifyReport) -> String {
+pub(crate) fn verification_text(report: &VerifyReport) -> String {
     text_with_defects(report, &report.defects)
 }
 
@@ -105,7 +106,7 @@ fn compression_text(compression: Compression) -> &'static str {
 }
 
 /// Converts the verification of a stream backup to JSON.
-pub fn verification_json(report: &VerifyReport) -> Value {
+pub(crate) fn verification_json(report: &VerifyReport) -> Value {
     json!({
         "path": report.path,
         "result": report.result,
@@ -122,18 +123,18 @@ pub fn verification_json(report: &VerifyReport) -> Value {
 ///
 /// # Errors
 /// The error of the serializer.
-pub fn info_json(info: &mut BackupInfo, subjects: usize) -> serde_json::Result<String> {
+pub(crate) fn info_json(info: &mut BackupInfo, subjects: usize) -> serde_json::Result<String> {
     let total = info.totals.subjects.len();
     info.totals.subjects.truncate(subjects);
     let mut value = serde_json::to_value(&*info)?;
     value["totals"]["subjects_total"] = Value::from(total);
     value["totals"]["first_time"] = Value::from(time_text(info.totals.sums.first_time_ns));
     value["totals"]["last_time"] = Value::from(time_text(info.totals.sums.last_time_ns));
-    serde_json::to_string_pretty(&INFO_STREAM.add_to(value))
+    serde_json::to_string_pretty(&value)
 }
 
 /// Formats the contents of a backup as tables, with at most the given number of subjects.
-pub fn info_text(info: &BackupInfo, subjects: usize) -> String {
+pub(crate) fn info_text(info: &BackupInfo, subjects: usize) -> String {
     let mut parts = vec![overview(info).to_string()];
     if !info.totals.subjects.is_empty() {
         parts.push(subjects_table(info, subjects));
@@ -278,7 +279,7 @@ fn bytes_text(bytes: u64) -> String {
 ///
 /// # Errors
 /// The error of the serializer.
-pub fn message_line(message: &Message<'_>) -> io::Result<String> {
+pub(crate) fn message_line(message: &Message<'_>) -> io::Result<String> {
     let mut line = Map::new();
     line.insert(String::from("sequence"), Value::from(message.sequence));
     insert_text(&mut line, "subject", message.subject);

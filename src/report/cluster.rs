@@ -1,6 +1,6 @@
 //! Formats the state of a cluster and its workload in a few lines, for live displays.
 
-use crate::history::{
+use lifeboat_check::history::{
     NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,
 };
 
@@ -14,7 +14,7 @@ const LABEL_WIDTH: usize = 8;
 type StatusLine<'a> = (&'a str, String);
 
 /// Formats lines with aligned texts.
-pub fn align_lines(lines: &[StatusLine<'_>], indent: &str) -> Vec<String> {
+pub(crate) fn align_lines(lines: &[StatusLine<'_>], indent: &str) -> Vec<String> {
     let widths = lines.iter().map(|(label, _)| label.chars().count());
     let width = widths.max().unwrap_or(0).max(LABEL_WIDTH);
     let lines = lines.iter();
@@ -24,7 +24,7 @@ pub fn align_lines(lines: &[StatusLine<'_>], indent: &str) -> Vec<String> {
 }
 
 /// Returns a line for the nodes, and one for each stream.
-pub fn cluster_lines(cluster: &Observation) -> Vec<StatusLine<'_>> {
+pub(crate) fn cluster_lines(cluster: &Observation) -> Vec<StatusLine<'_>> {
     let streams = cluster.streams.iter();
     let streams = streams.map(|stream| (stream.stream.as_str(), replicas(stream)));
     [("nodes", nodes(cluster))]
@@ -34,7 +34,7 @@ pub fn cluster_lines(cluster: &Observation) -> Vec<StatusLine<'_>> {
 }
 
 /// Returns a line with the throughput of the workload, and one with its counters.
-pub fn workload_lines(load: &WorkloadStatus) -> [StatusLine<'static>; 2] {
+pub(crate) fn workload_lines(load: &WorkloadStatus) -> [StatusLine<'static>; 2] {
     let throughput = format!(
         "{:.0}/s acknowledged, {:.0}/s delivered",
         load.acknowledged_per_second, load.delivered_per_second
@@ -85,7 +85,7 @@ fn replica_text(stream: &StreamObservation, replica: &ReplicaObservation) -> Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::NodeObservation;
+    use lifeboat_check::history::NodeObservation;
 
     #[test]
     fn each_stream_has_a_line_with_its_replicas() {

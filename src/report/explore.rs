@@ -12,7 +12,7 @@ use super::text_table;
 use crate::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
 use crate::model::{TestResult, quote_path};
 use crate::scenario::Source;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// How many reasons for inconclusive runs, and pieces of unfinished work, a summary lists.
 const MAX_LISTED: usize = 5;

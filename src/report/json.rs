@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::runs::RunsReport;
 use crate::checker::{
-    AppMetrics, Coverage, DeliveryMetrics, Finding, RecoveryMetrics, Run, RunRecord, RunbookFailure,
+    AppMetrics, Coverage, DeliveryMetrics, Finding, RecoveryMetrics, Run, RunbookFailure,
 };
 use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 use crate::model::TestResult;
@@ -72,8 +72,65 @@ pub(crate) struct RunsOutput {
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "RunDocument")]
 pub(crate) struct RunOutput {
-    #[serde(flatten)]
-    run: RunDocument,
+    /// Name of the scenario.
+    scenario: String,
+    /// Guarantee that the drill tests.
+    guarantee: String,
+    /// Version of the server.
+    server: String,
+    /// SHA-256 of the server binary.
+    server_sha256: String,
+    /// Where the nodes ran: `process` or `container`.
+    runtime: String,
+    /// Seed of all random choices.
+    seed: u64,
+    /// Result of the run.
+    result: TestResult,
+    /// Expected result on this server version.
+    expected: TestResult,
+    /// The known failure on this version. If the run broke one of its bounds, `expected` is `pass`, and the text ends
+    /// with `not excused:` and the bound.
+    because: Option<String>,
+    /// Whether the result is the expected one. A known failure must have the known findings, and keep its bounds.
+    as_expected: bool,
+    /// Acknowledged messages.
+    acknowledged: u64,
+    /// Rejected messages.
+    rejected: u64,
+    /// Messages that were published without a response.
+    unknown: u64,
+    /// Acknowledged messages that no replica stores.
+    lost: u64,
+    /// Acknowledged messages that a step purged or deleted.
+    removed: u64,
+    /// Acknowledged messages that the stream evicted, as its configuration says.
+    evicted: u64,
+    /// Messages that a replica stores more than once.
+    duplicated: u64,
+    /// Messages that are stored at another sequence than the acknowledged one.
+    reordered: u64,
+    /// Messages that differ from the published ones.
+    altered: u64,
+    /// Messages that should not be stored.
+    unexpected: u64,
+    /// Deliveries of messages whose acknowledgement had been confirmed.
+    redelivered: u64,
+    /// Streams without a readable replica. Their losses are unknown.
+    unread_streams: u64,
+    /// Recovery time: from the first fault until streams, consumers and applications worked again.
+    recovery_seconds: Option<f64>,
+    /// Recovery point: the same number as `lost`.
+    recovery_point_messages: u64,
+    /// Write outage: the longest time without an acknowledged publish.
+    write_outage_seconds: Option<f64>,
+    /// The write outage for the clients that were connected to each region, if there are several.
+    write_outage_by_region: BTreeMap<String, f64>,
+    /// Duration of the whole run.
+    elapsed_seconds: f64,
+    /// All findings. Failures come first.
+    findings: Vec<Finding>,
+    /// Directory with the history, logs and configurations.
+    artifacts: PathBuf,
     #[serde(flatten)]
     recovery: Option<RecoveryMetrics>,
     /// The applications. The numbers of the run include their messages.
@@ -95,15 +152,43 @@ pub(crate) struct RunOutput {
 
 impl RunOutput {
     pub(crate) fn new(run: &Run) -> Self {
-        let details = run.details.clone();
+        let metrics = &run.report.metrics;
         Self {
-            run: run_document(run),
-            recovery: details.recovery,
-            apps: details.apps,
-            delivery: details.delivery,
-            coverage: details.coverage,
-            cause: details.cause,
-            servers: details.servers,
+            scenario: run.scenario.clone(),
+            guarantee: run.guarantee.clone(),
+            server: run.server.clone(),
+            server_sha256: run.server_sha256.clone(),
+            runtime: run.runtime.clone(),
+            seed: run.seed,
+            result: run.result(),
+            expected: run.expected.result,
+            because: run.expected.because.clone(),
+            as_expected: run.is_as_expected(),
+            acknowledged: metrics.acknowledged,
+            rejected: metrics.rejected,
+            unknown: metrics.unknown,
+            lost: metrics.lost,
+            removed: metrics.removed,
+            evicted: metrics.evicted,
+            duplicated: metrics.duplicated,
+            reordered: metrics.reordered,
+            altered: metrics.altered,
+            unexpected: metrics.unexpected,
+            redelivered: metrics.redelivered,
+            unread_streams: metrics.unread_streams,
+            recovery_seconds: metrics.recovery_seconds,
+            recovery_point_messages: metrics.lost,
+            write_outage_seconds: metrics.write_outage_seconds,
+            write_outage_by_region: metrics.write_outage_by_region.clone(),
+            elapsed_seconds: run.elapsed_seconds,
+            findings: run.report.findings.clone(),
+            artifacts: run.artifacts.clone(),
+            recovery: run.recovery,
+            apps: run.apps.clone(),
+            delivery: run.delivery.clone(),
+            coverage: run.coverage.clone(),
+            cause: run.cause.clone(),
+            servers: run.servers.clone(),
         }
     }
 }
@@ -112,124 +197,11 @@ impl RunsOutput {
     pub(crate) fn new(report: RunsReport<'_>) -> Self {
         Self {
             format: NEWEST_RESULT,
-            lifeboat: lifeboat_archive::release::version(),
+            lifeboat: lifeboat_archive::internal::release::version(),
             runs: report.runs.iter().map(RunOutput::new).collect(),
             retested: report.retested(),
             skipped: report.skipped.to_vec(),
         }
-    }
-}
-
-/// The runs in the document that `drill run --json` prints.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct RunsDocument {
-    /// The runs, in the order of the arguments.
-    pub runs: Vec<RunDocument>,
-}
-
-/// One run of a drill.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct RunDocument {
-    /// Name of the scenario.
-    pub scenario: String,
-    /// Guarantee that the drill tests.
-    pub guarantee: String,
-    /// Version of the server.
-    pub server: String,
-    /// SHA-256 of the server binary.
-    pub server_sha256: String,
-    /// Where the nodes ran: `process` or `container`.
-    pub runtime: String,
-    /// Seed of all random choices.
-    pub seed: u64,
-    /// Result of the run.
-    pub result: TestResult,
-    /// Expected result on this server version.
-    pub expected: TestResult,
-    /// The known failure on this version. If the run broke one of its bounds, `expected` is `pass`, and the text ends
-    /// with `not excused:` and the bound.
-    pub because: Option<String>,
-    /// Whether the result is the expected one. A known failure must have the known findings, and keep its bounds.
-    pub as_expected: bool,
-    /// Acknowledged messages.
-    pub acknowledged: u64,
-    /// Rejected messages.
-    pub rejected: u64,
-    /// Messages that were published without a response.
-    pub unknown: u64,
-    /// Acknowledged messages that no replica stores.
-    pub lost: u64,
-    /// Acknowledged messages that a step purged or deleted.
-    pub removed: u64,
-    /// Acknowledged messages that the stream evicted, as its configuration says.
-    pub evicted: u64,
-    /// Messages that a replica stores more than once.
-    pub duplicated: u64,
-    /// Messages that are stored at another sequence than the acknowledged one.
-    pub reordered: u64,
-    /// Messages that differ from the published ones.
-    pub altered: u64,
-    /// Messages that should not be stored.
-    pub unexpected: u64,
-    /// Deliveries of messages whose acknowledgement had been confirmed.
-    pub redelivered: u64,
-    /// Streams without a readable replica. Their losses are unknown.
-    pub unread_streams: u64,
-    /// Recovery time: from the first fault until streams, consumers and applications worked again.
-    pub recovery_seconds: Option<f64>,
-    /// Recovery point: the same number as `lost`.
-    pub recovery_point_messages: u64,
-    /// Write outage: the longest time without an acknowledged publish.
-    pub write_outage_seconds: Option<f64>,
-    /// The write outage for the clients that were connected to each region, if there are several.
-    pub write_outage_by_region: BTreeMap<String, f64>,
-    /// Duration of the whole run.
-    pub elapsed_seconds: f64,
-    /// All findings. Failures come first.
-    pub findings: Vec<Finding>,
-    /// Directory with the history, logs and configurations.
-    pub artifacts: PathBuf,
-}
-
-/// Converts runs to the document.
-pub fn runs_as_json(runs: &[RunRecord]) -> RunsDocument {
-    RunsDocument {
-        runs: runs.iter().map(run_document).collect(),
-    }
-}
-
-fn run_document(run: &RunRecord) -> RunDocument {
-    let metrics = &run.report.metrics;
-    RunDocument {
-        scenario: run.scenario.clone(),
-        guarantee: run.guarantee.clone(),
-        server: run.server.clone(),
-        server_sha256: run.server_sha256.clone(),
-        runtime: run.runtime.clone(),
-        seed: run.seed,
-        result: run.result(),
-        expected: run.expected.result,
-        because: run.expected.because.clone(),
-        as_expected: run.is_as_expected(),
-        acknowledged: metrics.acknowledged,
-        rejected: metrics.rejected,
-        unknown: metrics.unknown,
-        lost: metrics.lost,
-        removed: metrics.removed,
-        evicted: metrics.evicted,
-        duplicated: metrics.duplicated,
-        reordered: metrics.reordered,
-        altered: metrics.altered,
-        unexpected: metrics.unexpected,
-        redelivered: metrics.redelivered,
-        unread_streams: metrics.unread_streams,
-        recovery_seconds: metrics.recovery_seconds,
-        recovery_point_messages: metrics.lost,
-        write_outage_seconds: metrics.write_outage_seconds,
-        write_outage_by_region: metrics.write_outage_by_region.clone(),
-        elapsed_seconds: run.elapsed_seconds,
-        findings: run.report.findings.clone(),
-        artifacts: run.artifacts.clone(),
     }
 }
 

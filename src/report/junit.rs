@@ -8,11 +8,13 @@ use super::runs::RunsReport;
 use crate::checker::Run;
 use crate::matrix::SkippedDrill;
 use crate::model::TestResult;
-use lifeboat_drill::compat::words::OLD_ARTIFACTS_PROPERTY;
 
 impl RunsReport<'_> {
     /// Has a suite for each server version, and a test case for each run.
-    pub(crate) fn junit(self) -> Result<String, quick_junit::SerializeError> {
+    ///
+    /// # Errors
+    /// Does not fail in practice, because the report is written to memory.
+    pub fn junit(self) -> Result<String, quick_junit::SerializeError> {
         let Self { runs, skipped } = self;
         let mut report = Report::new("lifeboat drills");
         let mut versions: Vec<&str> = runs.iter().map(|run| run.server.as_str()).collect();
@@ -58,7 +60,7 @@ fn test_case(run: &Run) -> TestCase {
         let mut status = TestCaseStatus::non_success(kind);
         let mut message = format!("{}, {}", run.result(), run.difference());
         let mut lines = Vec::new();
-        if let Some(cause) = &run.details.cause {
+        if let Some(cause) = &run.cause {
             message = format!("{message}: {}", cause.headline());
             lines = [
                 vec![cause.headline()],
@@ -80,9 +82,10 @@ fn test_case(run: &Run) -> TestCase {
     let mut case = TestCase::new(run.scenario.clone(), status);
     case.set_classname(run.guarantee.clone());
     case.set_time(Duration::from_secs_f64(run.elapsed_seconds));
-    for name in ["artifacts", OLD_ARTIFACTS_PROPERTY] {
-        case.add_property(Property::new(name, run.artifacts.display().to_string()));
-    }
+    case.add_property(Property::new(
+        "artifacts",
+        run.artifacts.display().to_string(),
+    ));
     case.add_property(Property::new("servers", run.versions()));
     case.add_property(Property::new("server_sha256", run.server_sha256.clone()));
     if let Some(cause) = run.expected.cause() {

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::cluster::{align_lines, cluster_lines, workload_lines};
 use crate::drill::StepStatus;
-use crate::history::StepResult;
 use crate::lab::{LabStatus, StreamStatus, context_name};
 use crate::model::{quote, quote_path};
+use lifeboat_check::history::StepResult;
 
 /// The number of steps that are shown. Earlier ones are counted.
 const MAX_STEPS: usize = 6;
 
 /// Formats the status of a lab.
-pub fn lab_text(status: &LabStatus) -> String {
+pub(crate) fn lab_text(status: &LabStatus) -> String {
     let uptime = Duration::try_from_secs_f64(status.up_seconds).unwrap_or_default();
     let mut lines = vec![format!(
         "lab `{}` · nats-server {} · {} · up for {}",
@@ -45,7 +45,7 @@ pub fn lab_text(status: &LabStatus) -> String {
 }
 
 /// Formats the status of a new lab, with its addresses, credentials and first commands.
-pub fn lab_welcome(status: &LabStatus) -> String {
+pub(crate) fn lab_welcome(status: &LabStatus) -> String {
     let name = if status.name == "lab" {
         String::new()
     } else {

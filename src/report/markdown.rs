@@ -4,7 +4,7 @@ use super::printable::printable_in_file;
 use comfy_table::presets::ASCII_MARKDOWN;
 use comfy_table::{ContentArrangement, Row, Table};
 
-use lifeboat_drill::summary::{
+use lifeboat_drill::internal::summary::{
     counts, evidence_lines, finding_lines, port_forward_note, recovery_time, remarks,
     restore_test_table, runs_table, unchecked,
 };
@@ -14,7 +14,8 @@ use super::skipped::{skipped_count, skipped_lines};
 use crate::restore_test::RestoreTest;
 
 impl RunsReport<'_> {
-    pub(crate) fn markdown(self) -> String {
+    /// Formats the counts, the table, and the findings of unexpected results.
+    pub fn markdown(self) -> String {
         let Self { runs, skipped } = self;
         let mut parts = vec![
             format!(
@@ -38,7 +39,7 @@ impl RunsReport<'_> {
         parts.extend(markdown_list(&gaps.collect::<Vec<_>>()));
         for run in runs.iter().filter(|run| !run.is_as_expected()) {
             let mut lines = Vec::new();
-            if let Some(cause) = &run.details.cause {
+            if let Some(cause) = &run.cause {
                 lines.push(format!("- **cause**: {}", escape(&cause.headline())));
                 lines.extend(
                     evidence_lines(run, cause)
@@ -93,13 +94,7 @@ pub fn restore_test_markdown(restore_test: &RestoreTest) -> String {
     if !failures.is_empty() {
         parts.push(failures.join("\n"));
     }
-    let remarks: Vec<_> = remarks(restore_test)
-        .iter()
-        .map(|line| format!("- {}", escape(line)))
-        .collect();
-    if !remarks.is_empty() {
-        parts.push(remarks.join("\n"));
-    }
+    parts.extend(markdown_list(&remarks(restore_test)));
     parts.join("\n\n") + "\n"
 }
 

@@ -4,7 +4,7 @@ use comfy_table::presets::NOTHING;
 use comfy_table::{ContentArrangement, Table as TextTable};
 
 use super::comparison::{comparison_markdown, comparison_text};
-use super::markdown::{escape, markdown_list, markdown_table};
+use super::markdown::{markdown_list, markdown_table};
 use super::skipped::{skipped_count, skipped_lines};
 use crate::matrix::{Cell, Change, KnownStatus, Row, SkippedDrill, Table};
 use crate::model::TestResult;
@@ -12,16 +12,27 @@ use crate::model::TestResult;
 /// Explains the marks in the cells.
 const LEGEND: &str = "! unexpected result   k known failure   s known failure in some runs   ~ different results   - not run";
 
+/// The report of a matrix.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct MatrixReport<'a> {
+pub struct MatrixReport<'a> {
     pub(crate) table: &'a Table,
     /// The changes since this table are marked.
     pub(crate) earlier: Option<&'a Table>,
     pub(crate) skipped: &'a [SkippedDrill],
 }
 
-impl MatrixReport<'_> {
-    pub(crate) fn text(self) -> String {
+impl<'a> MatrixReport<'a> {
+    /// Reports a table alone.
+    pub fn of(table: &'a Table) -> Self {
+        Self {
+            table,
+            earlier: None,
+            skipped: &[],
+        }
+    }
+
+    /// Formats the comparison of two versions, the table, the unexpected results and the counts.
+    pub fn text(self) -> String {
         let Self {
             table,
             earlier,
@@ -44,7 +55,8 @@ impl MatrixReport<'_> {
         parts.join("\n\n")
     }
 
-    pub(crate) fn markdown(self) -> String {
+    /// Formats the matrix in Markdown, with the known failures.
+    pub fn markdown(self) -> String {
         let Self {
             table,
             earlier,
@@ -59,25 +71,20 @@ impl MatrixReport<'_> {
                 skipped_count(skipped)
             ),
         ]);
-        parts.extend(
-            markdown_list(&skipped_lines(skipped)).map(|list| format!("Skipped drills:\n\n{list}")),
-        );
         let known: Vec<_> = table
             .cells()
             .filter_map(|(row, version, cell)| {
                 let because = cell.expected.cause()?;
-                let text = format!("{} on {version}: {because}", row.scenario);
-                Some(format!("- {}", escape(&text)))
+                Some(format!("{} on {version}: {because}", row.scenario))
             })
             .collect();
-        if !known.is_empty() {
-            parts.push(format!("Known failures:\n\n{}", known.join("\n")));
-        }
-        let unexpected = unexpected_results(table);
-        if !unexpected.is_empty() {
-            let unexpected = unexpected.iter().map(|text| format!("- {}", escape(text)));
-            let unexpected: Vec<_> = unexpected.collect();
-            parts.push(format!("Unexpected results:\n\n{}", unexpected.join("\n")));
+        let lists = [
+            ("Skipped drills", skipped_lines(skipped)),
+            ("Known failures", known),
+            ("Unexpected results", unexpected_results(table)),
+        ];
+        for (title, lines) in lists {
+            parts.extend(markdown_list(&lines).map(|list| format!("{title}:\n\n{list}")));
         }
         parts.join("\n\n")
     }
@@ -170,7 +177,7 @@ fn describe(row: &Row, version: &str, cell: &Cell) -> String {
 }
 
 /// Counts the cells with expected results and each kind of result.
-pub fn matrix_counts(table: &Table) -> String {
+pub(crate) fn matrix_counts(table: &Table) -> String {
     let cells: Vec<_> = table.cells().collect();
     let count =
         |matches: fn(&Cell) -> bool| cells.iter().filter(|(_, _, cell)| matches(cell)).count();

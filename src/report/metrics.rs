@@ -10,26 +10,19 @@ use std::sync::atomic::AtomicU64;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::audit::{AuditReport, AuditView};
+use super::audit::AuditReport;
 use super::printable::printable_in_file;
 use super::runs::RunsReport;
 use super::skipped::skipped_labels;
 use super::writer_status::{Target, WriterStatus};
 use crate::checker::Run;
-use crate::compat::drill_data::metrics::{OldMetric, old_guarantee_label};
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
-use lifeboat_engine::audit::{self, Severity, coverage, messages_since};
-use lifeboat_engine::system::Quorum;
+use lifeboat_engine::internal::audit::{self, Severity, coverage, messages_since};
+use lifeboat_engine::internal::system::Quorum;
 
 type Labels = Vec<(&'static str, String)>;
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;
-
-/// The values of a metric, also under the name that an earlier release had for it.
-struct Values {
-    current: Gauges,
-    old: Option<(OldMetric, Gauges)>,
-}
 
 /// Metrics with a common prefix.
 struct Metrics {
@@ -43,32 +36,24 @@ impl Metrics {
         Self { prefix, registry }
     }
 
-    fn numbers(&mut self, name: &str, help: &str) -> Values {
+    fn numbers(&mut self, name: &str, help: &str) -> Gauges {
         self.values(name, help, false)
     }
 
-    fn seconds(&mut self, name: &str, help: &str) -> Values {
+    fn seconds(&mut self, name: &str, help: &str) -> Gauges {
         self.values(name, help, true)
     }
 
-    fn values(&mut self, name: &str, help: &str, is_seconds: bool) -> Values {
+    fn values(&mut self, name: &str, help: &str, is_seconds: bool) -> Gauges {
         let name = format!("{}_{name}", self.prefix);
-        let mut register = |name: &str, help: &str| {
-            let (gauges, registry) = (Gauges::default(), &mut self.registry);
-            if is_seconds {
-                registry.register_with_unit(name, help, Unit::Seconds, gauges.clone());
-            } else {
-                registry.register(name, help, gauges.clone());
-            }
-            gauges
-        };
-        let current = register(&name, help);
-        let old = OldMetric::of(&name).map(|old| {
-            let unit = if is_seconds { "_seconds" } else { "" };
-            let gauges = register(&old.name, &format!("Earlier name of {name}{unit}"));
-            (old, gauges)
-        });
-        Values { current, old }
+        let gauges = Gauges::default();
+        if is_seconds {
+            self.registry
+                .register_with_unit(name, help, Unit::Seconds, gauges.clone());
+        } else {
+            self.registry.register(name, help, gauges.clone());
+        }
+        gauges
     }
 
     fn text(&self) -> Result<String, fmt::Error> {
@@ -79,7 +64,7 @@ impl Metrics {
 }
 
 /// Sets the metric of the result to 1, and those of other results to 0.
-fn set_result(values: &Values, labels: &Labels, result: TestResult) {
+fn set_result(values: &Gauges, labels: &Labels, result: TestResult) {
     for label in [TestResult::Pass, TestResult::Fail, TestResult::Inconclusive] {
         let labels = with(labels, "result", label.name());
         set(values, &labels, f64::from(u8::from(label == result)));
@@ -87,23 +72,19 @@ fn set_result(values: &Values, labels: &Labels, result: TestResult) {
 }
 
 /// Sets a value. `None` removes it.
-fn set(values: &Values, labels: &Labels, value: impl Into<Option<f64>>) {
+fn set(values: &Gauges, labels: &Labels, value: impl Into<Option<f64>>) {
     let value = value.into();
     let labels = labels
         .iter()
         .map(|(name, text)| (*name, printable_in_file(text).into_owned()));
     let labels = &labels.collect();
-    let set = |gauges: &Gauges, labels: &Labels| match value {
+    match value {
         Some(value) => {
-            gauges.get_or_create(labels).set(value);
+            values.get_or_create(labels).set(value);
         }
         None => {
-            gauges.remove(labels);
+            values.remove(labels);
         }
-    };
-    set(&values.current, labels);
-    if let Some((old, gauges)) = &values.old {
-        set(gauges, &old.labels(labels));
     }
 }
 
@@ -124,7 +105,10 @@ fn timestamp(text: &str) -> Option<f64> {
 
 impl RunsReport<'_> {
     /// Has the last run of each drill on each server version.
-    pub(crate) fn metrics(self) -> Result<String, fmt::Error> {
+    ///
+    /// # Errors
+    /// Does not fail in practice, because the text is written to memory.
+    pub fn metrics(self) -> Result<String, fmt::Error> {
         let Self { runs, skipped } = self;
         let mut metrics = Metrics::new("lifeboat_drill");
         let skips = metrics.numbers("skipped", "1 for a selected drill that did not run");
@@ -154,7 +138,6 @@ impl RunsReport<'_> {
             let labels = vec![
                 ("drill", run.scenario.clone()),
                 ("guarantee", run.guarantee.clone()),
-                old_guarantee_label(&run.scenario, &run.guarantee),
                 ("server", run.server.clone()),
             ];
             let metrics = &run.report.metrics;
@@ -165,7 +148,7 @@ impl RunsReport<'_> {
             let is_read = metrics.unread_streams == 0;
             set(&lost, &labels, is_read.then_some(count(metrics.lost)));
             set(&recovery, &labels, metrics.recovery_seconds);
-            if let Some(more) = run.details.recovery.as_ref().filter(|_| is_read) {
+            if let Some(more) = run.recovery.as_ref().filter(|_| is_read) {
                 set(&point, &labels, more.recovery_point_seconds);
                 set(&destroyed, &labels, count(more.destroyed_in_recovery));
             }
@@ -180,7 +163,7 @@ impl RunsReport<'_> {
 ///
 /// # Errors
 /// Does not fail in practice, because the text is written to memory.
-pub fn restore_test_as_metrics(restore_test: &RestoreTest) -> Result<String, fmt::Error> {
+pub(crate) fn restore_test_as_metrics(restore_test: &RestoreTest) -> Result<String, fmt::Error> {
     let mut metrics = Metrics::new("lifeboat_restore_test");
     let backup = match &restore_test.live {
         Some(_) => String::from("live"),
@@ -230,14 +213,6 @@ pub fn restore_test_as_metrics(restore_test: &RestoreTest) -> Result<String, fmt
         }
     }
     metrics.text()
-}
-
-/// Formats an audit: the findings, and the state of replicas and backups.
-///
-/// # Errors
-/// Does not fail in practice, because the text is written to memory.
-pub fn audit_as_metrics(view: &AuditView<'_>) -> Result<String, fmt::Error> {
-    AuditReport::new(view, &[]).metrics()
 }
 
 impl AuditReport<'_> {

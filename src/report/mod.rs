@@ -6,12 +6,10 @@ mod applied;
 mod audit;
 mod audit_text;
 mod backup;
-mod bindings;
 mod catalogue;
 mod cluster;
 mod collection;
 mod comparison;
-mod deprecated;
 pub(crate) mod differences;
 mod explore;
 mod json;
@@ -24,8 +22,6 @@ mod metrics;
 mod printable;
 pub(crate) mod qualification;
 pub(crate) mod recovery;
-mod reference;
-mod released;
 mod repair;
 mod repository;
 mod restore_test;
@@ -42,42 +38,36 @@ mod text;
 mod triage;
 mod writer_status;
 
-pub use account::{account_text, account_verification_json, account_verification_text};
+pub(crate) use account::{account_text, account_verification_json, account_verification_text};
 pub(crate) use applied::{applied_configs_text, count_steps};
 pub(crate) use audit::AuditReport;
-pub use audit::{AuditView, audit_json};
-pub use audit_text::audit_text;
-pub use backup::{info_json, info_text, message_line, verification_json, verification_text};
-pub(crate) use bindings::step_bindings;
-
-pub use catalogue::{catalogue, drills_text};
+pub(crate) use audit::AuditView;
+pub(crate) use backup::{info_json, info_text, message_line, verification_json, verification_text};
+pub(crate) use catalogue::drills_text;
+pub use catalogue::{DrillGroup, drill_groups};
 pub(crate) use catalogue::{describe_definitions, drill_json, drills_on_terminal, groups_text};
-pub use cluster::{align_lines, cluster_lines, workload_lines};
+pub(crate) use cluster::{align_lines, cluster_lines, workload_lines};
 pub(crate) use collection::{CollectedBackup, collection_text};
 pub(crate) use comparison::comparison_counts;
-pub use deprecated::*;
 pub(crate) use explore::{
     defect_draft, exploration_junit, exploration_markdown, exploration_text, rate_text,
 };
 pub(crate) use json::{MatrixOutput, RunOutput, RunsOutput};
-pub use json::{RunDocument, RunsDocument, SCHEMAS, runs_as_json, schema};
-pub use lab::{lab_text, lab_welcome};
+pub use json::{SCHEMAS, schema};
+pub(crate) use lab::{lab_text, lab_welcome};
 pub(crate) use layout::{Detail, elapsed_text};
-pub(crate) use lifeboat_drill::summary::{app_answers, fold_equal};
-pub use lifeboat_drill::summary::{headline, restore_test_headline, restore_test_text};
+pub(crate) use lifeboat_drill::internal::summary::restore_test_headline;
+pub(crate) use lifeboat_drill::internal::summary::{app_answers, fold_equal};
+pub use lifeboat_drill::internal::summary::{headline, restore_test_text};
 pub use markdown::restore_test_markdown;
-pub(crate) use matrix::MatrixReport;
-pub use matrix::matrix_counts;
+pub use matrix::MatrixReport;
+pub(crate) use matrix::matrix_counts;
+pub(crate) use metrics::restore_test_as_metrics;
 pub(crate) use metrics::writer_as_metrics;
-pub use metrics::{audit_as_metrics, restore_test_as_metrics};
 pub(crate) use printable::printable;
-pub use reference::{
-    audit_reference, findings_reference, guarantees_reference, scenario_reference,
+pub(crate) use repair::{
+    consumer_json, consumer_text, republish_findings, republish_json, republish_text,
 };
-pub use released::{
-    matrix_markdown, matrix_text, runs_as_junit, runs_as_metrics, runs_markdown, summary,
-};
-pub(crate) use repair::{consumer_text, republish_lacks, republish_notes, republish_text};
 pub(crate) use repository::{
     Listing, listing_json, listing_text, moments_text, prune_json, prune_text,
     repository_verification_json, repository_verification_text, round_json, round_text,
@@ -87,7 +77,7 @@ pub(crate) use restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, plan_json,
     plan_text, restore_json, restore_text,
 };
-pub(crate) use runs::RunsReport;
+pub use runs::RunsReport;
 pub(crate) use salvage::{salvage_rows, salvage_text};
 pub(crate) use saved::{
     account_backup_json, account_backup_text, backup_json, backup_text, saved_configs_text,
@@ -102,4 +92,4 @@ pub(crate) use system::{
 pub(crate) use triage::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 
-use lifeboat_drill::summary::{align_right, text_table};
+use lifeboat_drill::internal::summary::{align_right, text_table};

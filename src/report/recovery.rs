@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::layout::elapsed_text;
 use super::tally::{TallyRow, tally_json, with_tally_text};
 use super::triage::brief_triage_text;
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::time_text;
-use lifeboat_engine::triage::recovery::{Recovery, Remedy, StreamRecord, remedy_for};
-use lifeboat_engine::triage::{StreamTriage, Triage};
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::time_text;
+use lifeboat_engine::internal::triage::recovery::{Recovery, Remedy, StreamRecord, remedy_for};
+use lifeboat_engine::internal::triage::{StreamTriage, Triage};
 
 const NANOSECONDS: i64 = 1_000_000_000;
 

@@ -1,9 +1,11 @@
 //! Formats the results of `republish`, and of the restores of keys, objects and consumers.
 
-use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
+use lifeboat_engine::internal::backup::{
     BucketKind, ConsumerAction, ConsumerPlan, RepublishOptions, RepublishSummary, ValueCounts,
 };
+use serde_json::{Value, json};
 
 pub(crate) fn republish_text(summary: &RepublishSummary, options: &RepublishOptions) -> String {
     let tense = if options.is_dry_run { "would be " } else { "" };
@@ -51,14 +53,31 @@ fn noun_of(options: &RepublishOptions) -> &'static str {
     kind.unwrap_or(BucketKind::Objects).noun()
 }
 
-pub(crate) fn republish_notes(
+pub(crate) fn republish_json(summary: &RepublishSummary) -> Value {
+    let mut result = json!(summary);
+    result["missing"] = summary.findings.texts(Kind::Incomplete).into();
+    result["notes"] = summary.findings.texts(Kind::Information).into();
+    result
+}
+
+/// Returns the findings of a summary, with those that its counts show.
+pub(crate) fn republish_findings(
     summary: &RepublishSummary,
     options: &RepublishOptions,
-) -> Vec<String> {
-    let mut notes = summary.notes.clone();
+) -> Findings {
+    let mut findings = summary.findings.clone();
+    findings.add_all(topics::REPAIR_NOTE, republish_notes(summary, options));
+    let unknown = summary
+        .values
+        .and_then(|values| describe_unknown_values(values, options));
+    findings.add_all(topics::UNKNOWN_VALUE, unknown);
+    findings.extend(find_left_out(summary));
+    findings.of_stream(&summary.stream)
+}
+
+fn republish_notes(summary: &RepublishSummary, options: &RepublishOptions) -> Vec<String> {
     if let Some(values) = summary.values {
-        notes.extend(value_notes(values, summary.expired, options));
-        return notes;
+        return value_notes(values, summary.expired, options);
     }
 
     let reasons = [
@@ -71,7 +90,10 @@ pub(crate) fn republish_notes(
             "max_age or Nats-TTL has passed; --force publishes such messages",
         ),
     ];
-    notes.extend(describe_left_out(reasons));
+    let reasons = reasons.into_iter();
+    let mut notes: Vec<String> = reasons
+        .filter_map(|(messages, reason)| describe_left_out(messages, reason))
+        .collect();
     if summary.published > 0 {
         notes.push(String::from(
             "consumers and subscribers receive the published messages as new ones; audits report the loss of their earlier sequences until you run `lifeboat accept`",
@@ -101,43 +123,39 @@ fn value_notes(values: ValueCounts, expired: u64, options: &RepublishOptions) ->
     notes
 }
 
-pub(crate) fn republish_lacks(
-    summary: &RepublishSummary,
-    options: &RepublishOptions,
-) -> Vec<String> {
+fn find_left_out(summary: &RepublishSummary) -> Findings {
     let reasons = [
         (
+            topics::NOT_REPUBLISHED,
             summary.duplicates,
             "the server still knows each Nats-Msg-Id; repeat the command when the duplicate window has passed",
         ),
         (
+            topics::LEFT_OUT_BY_LIMITS,
             summary.no_room,
             "they would replace a current message of their subject, or its limit has no room; repeat the command when that has changed",
         ),
         (
+            topics::UNCLAIMED_JOBS,
             summary.without_consumer,
             "the interest stream has no consumer for them, and would drop them; run `lifeboat restore consumer` first",
         ),
         (
+            topics::NOT_REPUBLISHED,
             summary.rejected,
             "the stream would reject their size or a header; `restore stream --if-exists replace --keep-newer` needs no publish",
         ),
         (
+            topics::NOT_REPUBLISHED,
             summary.overtaken,
             "a client has just published to their subject; repeat the command to look again",
         ),
     ];
-    summary
-        .missing
-        .iter()
-        .cloned()
-        .chain(
-            summary
-                .values
-                .and_then(|values| describe_unknown_values(values, options)),
-        )
-        .chain(describe_left_out(reasons))
-        .collect()
+    let mut findings = Findings::default();
+    for (topic, messages, reason) in reasons {
+        findings.add_all(topic, describe_left_out(messages, reason));
+    }
+    findings
 }
 
 /// A backup from after the loss has only the deletions, which must not look like a success.
@@ -153,10 +171,19 @@ fn describe_unknown_values(values: ValueCounts, options: &RepublishOptions) -> O
     })
 }
 
-fn describe_left_out<const N: usize>(reasons: [(u64, &str); N]) -> impl Iterator<Item = String> {
-    let applicable = reasons.into_iter().filter(|(messages, _)| *messages > 0);
-    applicable.map(|(messages, reason)| {
-        format!("{} left out, because {reason}", count(messages, "message"))
+fn describe_left_out(messages: u64, reason: &str) -> Option<String> {
+    (messages > 0).then(|| format!("{} left out, because {reason}", count(messages, "message")))
+}
+
+pub(crate) fn consumer_json(plan: &ConsumerPlan) -> Value {
+    json!({
+        "stream": plan.stream,
+        "consumer": plan.consumer,
+        "action": plan.action,
+        "next_sequence": plan.next_sequence,
+        "obstacles": plan.findings.texts(Kind::Obstacle),
+        "missing": plan.findings.texts(Kind::Incomplete),
+        "notes": plan.findings.texts(Kind::Information),
     })
 }
 
@@ -167,7 +194,7 @@ pub(crate) fn consumer_text(plan: &ConsumerPlan, is_dry_run: bool) -> String {
         ConsumerAction::Move => "moved",
         ConsumerAction::Replace => "deleted and created again",
         ConsumerAction::Reload => "restored together with its stream",
-        ConsumerAction::Create | _ => "created",
+        ConsumerAction::Create => "created",
     };
     let start = match plan.next_sequence {
         Some(next) => format!("it continues at sequence {next}"),

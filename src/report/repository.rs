@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
 use comfy_table::Table;
-use lifeboat_repository::{
+use lifeboat_archive::internal::model::list_first;
+use lifeboat_repository::internal::{
     Incident, Point, PruneOptions, PruneSummary, Round, StreamAtPoint, VerifyReport,
 };
 use serde_json::{Value, json};
@@ -12,9 +13,10 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::{align_right, text_table};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::VerifyResult;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
+use lifeboat_archive::internal::offline::VerifyResult;
 
 /// The number of ranges and of streams that a sentence names.
 const MAX_NAMED: usize = 8;
@@ -53,14 +55,6 @@ fn ranges(numbers: &Sequences) -> Vec<(u64, u64)> {
     ranges
 }
 
-fn some_of(mut items: Vec<String>) -> String {
-    if items.len() > MAX_NAMED {
-        let more = items.split_off(MAX_NAMED).len();
-        items.push(format!("and {more} more"));
-    }
-    items.join(", ")
-}
-
 fn ranges_text(numbers: &Sequences) -> String {
     let texts = ranges(numbers)
         .into_iter()
@@ -68,7 +62,7 @@ fn ranges_text(numbers: &Sequences) -> String {
             true => first.to_string(),
             false => format!("{first} to {last}"),
         });
-    some_of(texts.collect())
+    list_first(MAX_NAMED, texts)
 }
 
 fn points_text(numbers: &Sequences) -> String {
@@ -107,7 +101,7 @@ pub(crate) fn round_text(round: &Round) -> String {
         ByteSize::b(point.added_bytes)
     );
     if !round.snapshots.is_empty() {
-        text.extend(["; snapshots of ", &some_of(round.snapshots.clone())]);
+        text.extend(["; snapshots of ", &list_first(MAX_NAMED, &round.snapshots)]);
     }
     text
 }
@@ -249,10 +243,7 @@ pub(crate) fn repository_verification_text(report: &VerifyReport, result: Verify
     for (object, damage) in &report.damage {
         let streams = match damage.streams.is_empty() {
             true => String::new(),
-            false => format!(
-                "stream {} of ",
-                some_of(damage.streams.iter().cloned().collect())
-            ),
+            false => format!("stream {} of ", list_first(MAX_NAMED, &damage.streams)),
         };
         lines.push(format!(
             "{object} {}: it affects {streams}{}",
@@ -338,13 +329,25 @@ pub(crate) fn prune_text(summary: &PruneSummary, options: &PruneOptions) -> Stri
     lines.join("\n")
 }
 
+/// Returns the sentences of the key `notes`. The other events of a round are its `warnings`.
+pub(super) fn notes_of(events: &Findings) -> Vec<&str> {
+    let notes = events
+        .iter()
+        .filter(|event| event.topic == topics::POINT_NOTE);
+    notes.map(|note| note.text.as_str()).collect()
+}
+
 pub(crate) fn round_json(round: &Round) -> Value {
+    let warnings = round
+        .events
+        .iter()
+        .filter(|event| event.topic != topics::POINT_NOTE);
     json!({
         "point": point_json(&round.point),
         "snapshots": round.snapshots,
-        "missing": round.missing,
-        "warnings": round.warnings,
-        "notes": round.notes,
+        "missing": round.missing.texts(Kind::Incomplete),
+        "warnings": warnings.map(|warning| &warning.text).collect::<Vec<_>>(),
+        "notes": notes_of(&round.events),
         "incidents": round.incidents,
     })
 }

@@ -7,8 +7,9 @@ use serde_json::{Map, Value, json};
 
 use super::layout::{Detail, elapsed_text};
 use super::saved::add_counts;
-use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Findings, Kind};
+use lifeboat_engine::internal::backup::{
     AccountPlan, AccountRestoreSummary, Action, BackupError, ExistingStream, RestorePlan,
     RestoreSummary,
 };
@@ -17,13 +18,14 @@ pub(crate) fn restore_json(summary: &RestoreSummary) -> Value {
     json!({
         "stream": summary.stream,
         "skipped": summary.skipped,
-        "messages": summary.messages,
+        "messages": summary.lasting_messages(),
+        "expired": summary.missing_messages.expired,
         "last_sequence": summary.last_sequence,
         "consumers": summary.consumers,
         "replicas": summary.replicas,
         "sealed": summary.sealed,
-        "missing": summary.missing,
-        "notes": summary.notes,
+        "missing": summary.findings.texts(Kind::Incomplete),
+    "notes": summary.findings.texts(Kind::Information),
         "replaced_backup": summary.replaced_backup,
         "elapsed_seconds": summary.elapsed.as_secs_f64(),
     })
@@ -37,10 +39,15 @@ pub(crate) fn restore_text(summary: &RestoreSummary) -> String {
         0 | 1 => String::new(),
         replicas => format!(" on {replicas} replicas"),
     };
+    let compared = if summary.is_compared() {
+        " and compared"
+    } else {
+        ""
+    };
     let mut text = format!(
-        "{}: {} up to sequence {} and {} restored and compared{replicas} in {}",
+        "{}: {} up to sequence {} and {} restored{compared}{replicas} in {}",
         summary.stream,
-        count(summary.messages, "message"),
+        count(summary.lasting_messages(), "message"),
         summary.last_sequence,
         count(summary.consumers as u64, "consumer"),
         elapsed_text(summary.elapsed)
@@ -63,10 +70,14 @@ pub(crate) fn plan_text(plan: &RestorePlan, detail: Detail) -> String {
         Action::DeleteLeftover => "exists, empty, and will be deleted and restored; the backup has",
         Action::VerifyExisting => "was restored before and will be compared; the backup has",
     };
+    let expired = match plan.expired {
+        0 => String::new(),
+        expired => format!(" ({expired} more have expired)"),
+    };
     let mut lines = vec![format!(
-        "{}: {action} {}, {}, {}, {}",
+        "{}: {action} {}{expired}, {}, {}, {}",
         plan.stream,
-        count(plan.messages, "message"),
+        count(plan.lasting_messages(), "message"),
         ByteSize::b(plan.bytes),
         count(plan.consumers.len() as u64, "consumer"),
         count(plan.replicas(), "replica"),
@@ -79,15 +90,40 @@ pub(crate) fn plan_text(plan: &RestorePlan, detail: Detail) -> String {
         let reason = plan.rewrite_reason.iter();
         lines.extend(reason.map(|reason| format!("  the archive is rewritten: {reason}")));
     }
-    for (label, texts) in [
-        ("obstacle", &plan.obstacles),
-        ("incomplete", &plan.missing),
-        ("note", &plan.notes),
-    ] {
-        lines.extend(texts.iter().map(|text| format!("  {label}: {text}")));
-    }
+    lines.extend(
+        plan.refusals()
+            .iter()
+            .map(|text| format!("  obstacle: {text}")),
+    );
+    let allowed = plan.allowed_harms().into_iter();
+    lines.extend(allowed.map(|text| format!("  allowed: {text}")));
+    lines.extend(
+        finding_lines(&plan.findings)
+            .iter()
+            .map(|line| format!("  {line}")),
+    );
     lines.extend(plan.warning.iter().map(|text| format!("  warning: {text}")));
     lines.join("\n")
+}
+
+/// Words the findings that let a restore start, the most serious first.
+fn finding_lines(findings: &Findings) -> Vec<String> {
+    let labels = [
+        (Kind::Incomplete, "incomplete"),
+        (Kind::Loss, "lost"),
+        (Kind::Unchecked, "not checked"),
+        (Kind::Information, "note"),
+    ];
+    let mut lines = Vec::new();
+    for (kind, label) in labels {
+        lines.extend(
+            findings
+                .texts(kind)
+                .iter()
+                .map(|text| format!("{label}: {text}")),
+        );
+    }
+    lines
 }
 
 /// Describes the stream on the server and how it differs from the backup.
@@ -114,14 +150,15 @@ pub(crate) fn plan_json(plan: &RestorePlan) -> Value {
         "config": plan.named_config(),
         "format": plan.format,
         "rewrite_reason": plan.rewrite_reason,
-        "messages": plan.messages,
+        "messages": plan.lasting_messages(),
+        "expired": plan.expired,
         "bytes": plan.bytes,
         "consumers": consumers.map(|consumer| &consumer.name).collect::<Vec<_>>(),
         "warning": plan.warning,
         "existing": plan.existing,
-        "obstacles": plan.obstacles,
-        "missing": plan.missing,
-        "notes": plan.notes,
+        "obstacles": plan.refusals(),
+    "missing": plan.findings.texts(Kind::Incomplete),
+    "notes": plan.findings.texts(Kind::Information),
     })
 }
 
@@ -130,18 +167,13 @@ pub(crate) fn account_plan_text(plan: &AccountPlan, detail: Detail) -> String {
     lines.extend(plan.streams().map(|stream| plan_text(stream, detail)));
     let not_restorable = plan.not_restorable.iter();
     lines.extend(not_restorable.map(|(name, error)| format!("{name}: can't be restored: {error}")));
-    lines.extend(
-        plan.missing
-            .iter()
-            .map(|part| format!("incomplete: {part}")),
-    );
-    lines.extend(plan.notes.iter().map(|text| format!("note: {text}")));
+    lines.extend(finding_lines(&plan.findings));
     lines.join("\n")
 }
 
 fn account_plan_answer(plan: &AccountPlan) -> String {
     let is_restored = |stream: &&RestorePlan| {
-        stream.obstacles.is_empty() && !matches!(stream.action, Action::Skip | Action::NameInUse)
+        stream.refusals().is_empty() && !matches!(stream.action, Action::Skip | Action::NameInUse)
     };
     let restored: Vec<_> = plan.streams().filter(is_restored).collect();
     let sum = |figure: fn(&RestorePlan) -> u64| {
@@ -153,7 +185,7 @@ fn account_plan_answer(plan: &AccountPlan) -> String {
         "{} of {} can be restored: {}, {} on all replicas, {}.",
         restored.len(),
         count(all as u64, "stream"),
-        count(sum(|stream| stream.messages), "message"),
+        count(sum(RestorePlan::lasting_messages), "message"),
         ByteSize::b(sum(|stream| stream.bytes.saturating_mul(stream.replicas()))),
         count(sum(|stream| stream.consumers.len() as u64), "consumer"),
     )
@@ -175,17 +207,24 @@ pub(crate) fn account_restore_json(summary: &AccountRestoreSummary) -> Value {
         "restored": restored,
         "not_restorable": errors_json(&summary.not_restorable),
         "failed": errors_json(&summary.failed),
-        "missing": summary.missing,
+        "missing": summary.findings.texts(Kind::Incomplete),
     })
 }
 
 pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
     let streams = summary.restored.values();
     let (skipped, restored): (Vec<_>, Vec<_>) = streams.partition(|stream| stream.skipped);
-    let messages = restored.iter().map(|stream| stream.messages).sum();
+    let messages = restored
+        .iter()
+        .map(|stream| stream.lasting_messages())
+        .sum();
+    let compared = restored
+        .iter()
+        .filter(|stream| stream.is_compared())
+        .count();
     let mut text = format!(
         "{} restored and compared, {} in {}",
-        count(restored.len() as u64, "stream"),
+        count(compared as u64, "stream"),
         count(messages, "message"),
         elapsed_text(summary.elapsed)
     );
@@ -195,7 +234,10 @@ pub(crate) fn account_restore_text(summary: &AccountRestoreSummary) -> String {
         .count();
     let failed = summary.failed.len() + summary.not_restorable.len() - uncompared;
     let counts = [
-        (uncompared, "restored and not completely compared"),
+        (
+            uncompared + restored.len() - compared,
+            "restored and not completely compared",
+        ),
         (skipped.len(), "skipped because they exist"),
         (failed, "not restored"),
     ];
@@ -208,7 +250,7 @@ pub(crate) fn account_plan_json(plan: &AccountPlan) -> Value {
         "streams": plan.streams().map(plan_json).collect::<Vec<_>>(),
         "not_restorable": errors_json(&plan.not_restorable),
         "exceeded_limits": plan.exceeded_limits,
-        "missing": plan.missing,
-        "notes": plan.notes,
+        "missing": plan.findings.texts(Kind::Incomplete),
+    "notes": plan.findings.texts(Kind::Information),
     })
 }

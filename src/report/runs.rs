@@ -3,20 +3,22 @@
 use crate::checker::Run;
 use crate::matrix::{RetestedFailure, SkippedDrill};
 
+/// The report of some runs.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct RunsReport<'a> {
+pub struct RunsReport<'a> {
     pub(crate) runs: &'a [Run],
     pub(crate) skipped: &'a [SkippedDrill],
 }
 
 impl<'a> RunsReport<'a> {
-    pub(crate) fn of(runs: &'a [Run]) -> Self {
+    /// Reports runs of which none was skipped.
+    pub fn of(runs: &'a [Run]) -> Self {
         Self { runs, skipped: &[] }
     }
 
     /// The known failures that have run on versions that are newer than the last measured one.
     pub(super) fn retested(self) -> Vec<RetestedFailure> {
-        RetestedFailure::in_runs(self.runs.iter().map(|run| &run.record))
+        RetestedFailure::in_runs(self.runs)
     }
 
     pub(super) fn retested_lines(self) -> Vec<String> {

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::tally::{TallyRow, tally_text};
 use crate::model::quote_path;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{SalvageReport, SalvagedStream, SourceSummary};
-use lifeboat_engine::backup::{Count, Lack, SourceKind, Tally};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{SalvageReport, SalvagedStream, SourceSummary};
+use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
 
 /// The defects of a source that are shown.
 const SHOWN_DEFECTS: usize = 3;
@@ -17,15 +17,9 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
         .iter()
         .flat_map(|stream| stream_lines(stream, is_dry_run))
         .collect();
-    lines.extend(report.notes.iter().map(|text| format!("note: {text}")));
-    lines.extend(
-        report
-            .skipped
-            .iter()
-            .map(|text| format!("not read: {text}")),
-    );
     lines.push(tally_text(&salvage_rows(report)));
-    let is_complete = |one: &&SalvagedStream| one.error.is_none() && one.missing.is_empty();
+    let is_complete =
+        |stream: &&SalvagedStream| stream.error.is_none() && stream.missing().is_empty();
     let complete = report.streams.iter().filter(is_complete).count();
     let streams = count(report.streams.len() as u64, "stream");
     lines.push(match report.skipped.len() as u64 {
@@ -103,7 +97,7 @@ fn tally_of(stream: &SalvagedStream) -> Tally {
 
 fn stream_lines(stream: &SalvagedStream, is_dry_run: bool) -> Vec<String> {
     let outcome = match &stream.error {
-        Some(error) => format!("not saved: {error}"),
+        Some(_) => String::from("not saved"),
         None => format!(
             "{} and {} {}",
             messages(stream.messages, stream.first_sequence, stream.last_sequence),
@@ -115,13 +109,6 @@ fn stream_lines(stream: &SalvagedStream, is_dry_run: bool) -> Vec<String> {
         "{} of account {}: {outcome}",
         stream.stream, stream.account
     )];
-    lines.extend(
-        stream
-            .missing
-            .iter()
-            .map(|text| format!("  missing: {text}")),
-    );
-    lines.extend(stream.notes.iter().map(|text| format!("  note: {text}")));
     lines.extend(stream.sources.iter().flat_map(source_lines));
     lines
 }

@@ -4,10 +4,10 @@ use bytesize::ByteSize;
 use serde_json::{Map, Value, json};
 
 use super::layout::elapsed_text;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::StreamRecord;
-use lifeboat_engine::backup::{AccountSummary, BackupSummary};
-use lifeboat_engine::config_files::SaveSummary;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_engine::internal::backup::{AccountSummary, BackupSummary};
+use lifeboat_engine::internal::config_files::SaveSummary;
 
 pub(crate) fn backup_json(summary: &BackupSummary) -> Value {
     json!({
@@ -17,7 +17,7 @@ pub(crate) fn backup_json(summary: &BackupSummary) -> Value {
         "decoded_bytes": summary.decoded_bytes,
         "missing": summary.missing,
         "notes": summary.notes,
-        "manifest": summary.manifest,
+        "manifest": summary.manifest.to_output(),
     })
 }
 

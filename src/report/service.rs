@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use comfy_table::{ContentArrangement, Table};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use serde_json::{Value, json};
 
 use super::json::RunOutput;
@@ -66,6 +66,10 @@ impl fmt::Display for Obstacle {
 pub(crate) fn answer(results: &ServiceResults) -> String {
     let drills = count(results.rows.len() as u64, "drill");
     match (results.result(), results.count(Verdict::Inconclusive)) {
+        (TestResult::Pass, _) if results.is_work_unseen() => format!(
+            "The service passed {}, which checked only its deliveries.",
+            count(results.count(Verdict::Pass) as u64, "drill")
+        ),
         (TestResult::Pass, _) => format!(
             "The service passed {}.",
             count(results.count(Verdict::Pass) as u64, "drill")
@@ -73,6 +77,9 @@ pub(crate) fn answer(results: &ServiceResults) -> String {
         (TestResult::Fail, _) => format!(
             "The service failed {} of {drills}.",
             results.count(Verdict::Fail)
+        ),
+        (TestResult::Inconclusive, 0) if results.lacks_work() => String::from(
+            "Whether the service does its work exactly once is unknown. List the work with --work.",
         ),
         (TestResult::Inconclusive, 0) => {
             String::from("Not all faults that you named could be tried.")
@@ -83,14 +90,14 @@ pub(crate) fn answer(results: &ServiceResults) -> String {
     }
 }
 
-pub(crate) fn cells(row: &DrillRow) -> [String; 5] {
+pub(crate) fn cells(results: &ServiceResults, row: &DrillRow) -> [String; 5] {
     let unknown = || String::from("?");
     let is_counted = row.delivery.orders > 0 && row.verdict() != Verdict::Inconclusive;
     [
         row.drill.name().to_owned(),
         row.verdict().to_string(),
         row.delivery.orders.to_string(),
-        if is_counted {
+        if is_counted && (row.never_done() > 0 || !results.is_work_unseen()) {
             row.never_done().to_string()
         } else {
             unknown()
@@ -201,7 +208,7 @@ fn table(results: &ServiceResults) -> Table {
     table
         .set_content_arrangement(ContentArrangement::Disabled)
         .set_header(COLUMNS);
-    table.add_rows(results.rows.iter().map(cells));
+    table.add_rows(results.rows.iter().map(|row| cells(results, row)));
     align_right(&mut table, 2..COLUMNS.len());
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
@@ -280,8 +287,9 @@ pub(crate) fn json(results: &ServiceResults) -> Value {
         .map(|(drill, obstacle)| json!({ "fault": drill.name(), "reason": obstacle.to_string() }));
     json!({
         "format": FORMAT,
-        "lifeboat": lifeboat_archive::release::version(),
+        "lifeboat": lifeboat_archive::internal::release::version(),
         "result": results.result(),
+        "work_seen": !results.is_work_unseen(),
         "drills": Vec::from_iter(drills),
         "not_tried": Vec::from_iter(untried),
         "notes": gaps(results),

@@ -2,21 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use lifeboat_repository::{SystemPoint, SystemRound};
+use lifeboat_repository::internal::{SystemPoint, SystemRound};
 use serde_json::{Map, Value, json};
 
 use super::account::{account_verification_json, account_verification_text};
 use super::backup::{defect_lines, result_text};
 use super::layout::{Detail, elapsed_text};
+use super::repository::notes_of;
 use super::repository::{round_json, time_text};
 use super::restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, errors_json,
 };
 use super::saved::{account_backup_json, account_backup_text};
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{SystemRecord, SystemReport};
-use lifeboat_engine::backup::BackupError;
-use lifeboat_engine::system::{JwtAction, SystemPlan, SystemRestoreSummary, SystemSummary};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::offline::{SystemRecord, SystemReport};
+use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_engine::internal::system::{
+    JwtAction, SystemPlan, SystemRestoreSummary, SystemSummary,
+};
 
 fn by_account<'a, T>(
     accounts: impl IntoIterator<Item = (&'a String, T)>,
@@ -101,7 +105,8 @@ pub(crate) fn system_point_text(point: &SystemPoint) -> String {
 
 pub(crate) fn system_round_json(round: &SystemRound) -> Value {
     let mut json = system_point_json(&round.point);
-    (json["missing"], json["notes"]) = (round.missing().into(), round.notes().into());
+    json["missing"] = round.missing().texts(Kind::Incomplete).into();
+    json["notes"] = notes_of(&round.events()).into();
     json["accounts"] = by_account(&round.accounts, |(_, one)| round_json(one)).into();
     json
 }
@@ -200,7 +205,7 @@ pub(crate) fn system_restore_json(summary: &SystemRestoreSummary, record: &Syste
         "accounts": by_account(&summary.accounts, account_restore_json),
         "not_restorable": errors_json(&summary.not_restorable),
         "missing": record.missing,
-        "notes": summary.notes,
+        "notes": summary.notes(),
     })
 }
 

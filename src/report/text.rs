@@ -1,12 +1,13 @@
 //! Formats runs as text.
 
-use lifeboat_drill::summary::{next_commands, results_text};
+use lifeboat_drill::internal::summary::{next_commands, results_text};
 
 use super::runs::RunsReport;
 use super::skipped::skipped_lines;
 
 impl RunsReport<'_> {
-    pub(crate) fn text(self) -> String {
+    /// Formats the runs with their findings and artifacts.
+    pub fn text(self) -> String {
         let mut parts = vec![self.results_text()];
         parts.extend(next_commands(self.runs));
         parts.join("\n\n")

@@ -1,8 +1,8 @@
 //! Formats a triage: what has happened, what is at stake, and what to do.
 
 use super::audit_text::{abridge, meta_group_line, unchecked_line};
-use lifeboat_archive::model::list_names;
-use lifeboat_engine::triage::{Case, Condition, Step, StreamTriage, Triage};
+use lifeboat_archive::internal::model::list_names;
+use lifeboat_engine::internal::triage::{Case, Condition, Step, StreamTriage, Triage, Verdict};
 
 /// The most lines for the streams of one case. The last line then has all further streams.
 const MAX_LINES: usize = 6;
@@ -34,7 +34,11 @@ pub(crate) fn situation_text(triage: &Triage) -> String {
 /// Formats a triage that has found nothing to do.
 pub(crate) fn brief_triage_text(triage: &Triage) -> String {
     let mut lines = vec![triage.summary.clone()];
-    lines.extend(abridge(&triage.unchecked, Vec::new()));
+    if triage.verdict == Verdict::Healthy {
+        lines.extend(abridge(&triage.unchecked, Vec::new()));
+    } else {
+        lines.extend(triage.unchecked.iter().map(unchecked_line));
+    }
     lines.join("\n")
 }
 

@@ -2,7 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use lifeboat_repository::{Repository, Round, SystemRepository, SystemRound};
+use lifeboat_repository::internal::{Repository, Round, SystemRepository, SystemRound};
+
+use lifeboat_archive::internal::model::finding::Kind;
 
 /// A backup is healthy while its last round has ended within this time, or within three intervals.
 const HEALTHY_FOR: Duration = Duration::from_secs(60);
@@ -51,7 +53,7 @@ impl Target for SystemRepository {
     }
 
     fn missing(round: &SystemRound) -> Vec<String> {
-        round.missing()
+        round.missing().texts(Kind::Incomplete)
     }
 
     fn accounts<'a>(&'a self, round: &'a SystemRound) -> Vec<(&'a str, &'a Round)> {

@@ -1,10 +1,7 @@
-//! Describes scenario files from their JSON schema. The reference, the help texts and the commands of labs use it.
+//! Describes scenario files from their shape. The reference, the help texts and the commands of labs use it.
 
-use schemars::schema_for;
-use serde_json::{Map, Value};
-
-use crate::steps::{STEPS, Step, StepKind};
-use lifeboat_drill::scenario::schema;
+use crate::steps::{STEPS, StepKind};
+use lifeboat_drill::internal::scenario::{Field, STEP_SHAPE, Shape, schema};
 
 /// The documentation of a table in a scenario file.
 #[derive(Debug, Clone)]
@@ -62,176 +59,104 @@ pub enum ValueKind {
 
 /// Describes all tables except the steps.
 pub fn describe_tables() -> Vec<TableDocumentation> {
-    let schema = Value::from(schema());
-    let definitions = schema["$defs"].as_object().cloned().unwrap_or_default();
-    let mut tables = Vec::new();
-    describe_table("", &schema, &definitions, &mut tables);
-    tables
+    describe_table("", String::new(), &Shape::of(&schema()))
 }
 
-/// Adds a table and the tables in it. `[recovery_cluster]` has the fields of `[cluster]`.
-fn describe_table(
-    path: &str,
-    schema: &Value,
-    definitions: &Map<String, Value>,
-    tables: &mut Vec<TableDocumentation>,
-) {
-    let index = tables.len();
-    let mut nested = Vec::new();
-    let mut fields = fields_of(schema, definitions);
-    fields.retain(|field| {
-        let property = &schema["properties"][&field.name];
-        let is_list = property["type"] == "array";
-        // An optional table is one of two alternatives.
-        let optional = property["anyOf"]
-            .get(0)
-            .filter(|_| field.name != "recovery_cluster");
-        let table = if is_list {
-            &property["items"]
+/// Describes a table, and then the tables in it. `[recovery_cluster]` has the fields of `[cluster]`.
+fn describe_table(prefix: &str, header: String, table: &Shape) -> Vec<TableDocumentation> {
+    let (mut plain, mut tables) = (Vec::new(), Vec::new());
+    for field in required_first(table) {
+        let path = format!("{prefix}{}", field.name);
+        let (header, shape) = if let Shape::List(item) = &field.shape {
+            (format!("[[{path}]]"), &**item)
         } else {
-            optional.unwrap_or(property)
+            (format!("[{path}]"), &field.shape)
         };
-        let table = resolve(table, definitions);
-        let is_table = table["properties"].is_object();
-        if is_table {
-            nested.push((field.name.clone(), is_list, table));
+        if ["step", "recovery_cluster"].contains(&path.as_str()) {
+            continue;
         }
-        !is_table && !["step", "recovery_cluster"].contains(&field.name.as_str())
-    });
-    for (name, is_list, table) in nested {
-        let path = if path.is_empty() {
-            name
+        if let Shape::Table(_) = shape {
+            tables.extend(describe_table(&format!("{path}."), header, shape));
         } else {
-            format!("{path}.{name}")
-        };
-        let start = tables.len();
-        describe_table(&path, table, definitions, tables);
-        tables[start].header = if is_list {
-            format!("[[{path}]]")
-        } else {
-            format!("[{path}]")
-        };
+            plain.push(describe_field(field));
+        }
     }
-    let header = String::new();
-    tables.insert(index, TableDocumentation { header, fields });
+    tables.insert(
+        0,
+        TableDocumentation {
+            header,
+            fields: plain,
+        },
+    );
+    tables
 }
 
 /// Describes all steps, in the order of the registry.
 pub fn describe_steps() -> Vec<StepDocumentation> {
-    let schema = Value::from(schema_for!(Step));
-    let definitions = schema["$defs"].as_object().cloned().unwrap_or_default();
-    let variants = schema["oneOf"].as_array().cloned().unwrap_or_default();
-    let describe = |kind: &StepKind| {
-        let step = variants
-            .iter()
-            .find_map(|variant| variant["properties"].get(kind.name))?;
-        Some(describe_step(*kind, step, &definitions))
-    };
+    let describe = |kind: &StepKind| Some(describe_step(*kind, STEP_SHAPE.field(kind.name)?));
     STEPS.iter().filter_map(describe).collect()
 }
 
-fn describe_step(
-    kind: StepKind,
-    step: &Value,
-    definitions: &Map<String, Value>,
-) -> StepDocumentation {
-    let schema = resolve(step, definitions);
-    let description = text_of(step, "description").or_else(|| text_of(schema, "description"));
-    let description = description.unwrap_or_default();
-    let (about, details) = description.split_once("\n\n").unwrap_or((description, ""));
-    let fields = if schema["type"] == "string" {
+fn describe_step(kind: StepKind, step: &Field) -> StepDocumentation {
+    let mut paragraphs = step.description.split("\n\n").map(one_line);
+    let fields = if let Shape::Text(title) = &step.shape {
         vec![FieldDocumentation {
             name: String::new(),
-            about: text_of(schema, "title").unwrap_or_default().to_owned(),
+            about: title.clone(),
             is_required: true,
-            value: value_kind(schema, definitions),
+            value: value_kind(&step.shape),
         }]
     } else {
-        fields_of(schema, definitions)
+        required_first(&step.shape).map(describe_field).collect()
     };
     StepDocumentation {
         kind,
-        about: one_line(about),
-        details: details
-            .split("\n\n")
-            .map(one_line)
-            .collect::<Vec<_>>()
-            .join("\n\n"),
+        about: paragraphs.next().unwrap_or_default(),
+        details: paragraphs.collect::<Vec<_>>().join("\n\n"),
         fields,
     }
 }
 
-/// The fields of a table: required ones first.
-fn fields_of(schema: &Value, definitions: &Map<String, Value>) -> Vec<FieldDocumentation> {
-    let Some(properties) = schema["properties"].as_object() else {
-        return Vec::new();
-    };
-    let required = schema["required"].as_array().cloned().unwrap_or_default();
-    let fields = properties.iter().map(|(name, field)| FieldDocumentation {
-        name: name.clone(),
-        about: about_field(field),
-        is_required: required.iter().any(|one| one == name),
-        value: value_kind(field, definitions),
-    });
-    let (mut fields, optional): (Vec<_>, Vec<_>) = fields.partition(|field| field.is_required);
-    fields.extend(optional);
-    fields
+fn required_first(table: &Shape) -> impl Iterator<Item = &Field> {
+    let mut fields: Vec<_> = table.fields().iter().collect();
+    fields.sort_by_key(|field| !field.is_required);
+    fields.into_iter()
 }
 
-/// The description of a field, with the range of a number before its default.
-fn about_field(field: &Value) -> String {
-    let about = one_line(text_of(field, "description").unwrap_or_default());
-    let (Some(min), Some(max)) = (field.get("minimum"), field.get("maximum")) else {
-        return about;
-    };
-    let (text, default) = about.split_at(about.find(" [default").unwrap_or(about.len()));
-    format!("{text} ({min} to {max}){default}")
+/// The range of a number stands before its default.
+fn describe_field(field: &Field) -> FieldDocumentation {
+    let mut about = one_line(&field.description);
+    if let Some(range) = &field.range {
+        let position = about.find(" [default").unwrap_or(about.len());
+        about.insert_str(
+            position,
+            &format!(" ({} to {})", range.start(), range.end()),
+        );
+    }
+    FieldDocumentation {
+        name: field.name.clone(),
+        about,
+        is_required: field.is_required,
+        value: value_kind(&field.shape),
+    }
 }
 
-fn value_kind(field: &Value, definitions: &Map<String, Value>) -> ValueKind {
-    let schema = resolve(field, definitions);
-    // Optional fields also allow null.
-    if let Some(alternatives) = schema["anyOf"].as_array()
-        && let Some(first) = alternatives.first()
-    {
-        let is_list = alternatives.iter().any(|one| one["type"] == "array");
-        let kind = value_kind(first, definitions);
-        return if let (ValueKind::Text(kind), true) = (&kind, is_list) {
-            ValueKind::OneOrMore(kind.clone())
-        } else {
-            kind
-        };
-    }
-    let choices = schema["enum"].as_array().or(schema["oneOf"].as_array());
-    if let Some(choices) = choices {
-        let choices = choices.iter().filter_map(|choice| {
-            let word = choice.as_str().or_else(|| choice["const"].as_str());
-            word.map(str::to_owned)
-        });
-        return ValueKind::Choice(choices.collect());
-    }
-    // Optional fields have a list of types.
-    let first = schema["type"].get(0).unwrap_or(&schema["type"]);
-    match first.as_str() {
-        Some("boolean") => ValueKind::Flag,
-        Some("integer" | "number") => ValueKind::Number,
-        Some("array") if resolve(&schema["items"], definitions)["type"] == "array" => {
+fn value_kind(shape: &Shape) -> ValueKind {
+    match shape {
+        Shape::Flag => ValueKind::Flag,
+        Shape::Number => ValueKind::Number,
+        Shape::Word(words) => ValueKind::Choice(words.clone()),
+        Shape::Text(kind) => ValueKind::Text(kind.clone()),
+        Shape::List(item) if matches!(**item, Shape::List(_)) => {
             ValueKind::List(String::from("list"))
         }
-        Some("array") => ValueKind::List(String::from("name")),
-        Some("object") => ValueKind::Table,
-        Some(_) | None => ValueKind::Text(text_of(schema, "title").unwrap_or("name").to_owned()),
+        Shape::List(_) => ValueKind::List(String::from("name")),
+        Shape::Table(_) | Shape::Map(_) | Shape::Step(_) | Shape::Any => ValueKind::Table,
+        Shape::Either(shapes) => match shapes.as_slice() {
+            [Shape::Text(kind), Shape::List(_)] => ValueKind::OneOrMore(kind.clone()),
+            _ => shapes.first().map_or(ValueKind::Table, value_kind),
+        },
     }
-}
-
-fn resolve<'a>(schema: &'a Value, definitions: &'a Map<String, Value>) -> &'a Value {
-    let name = text_of(schema, "$ref").and_then(|path| path.strip_prefix("#/$defs/"));
-    let definition = name.and_then(|name| definitions.get(name));
-    definition.unwrap_or(schema)
-}
-
-fn text_of<'a>(schema: &'a Value, key: &str) -> Option<&'a str> {
-    schema.get(key)?.as_str()
 }
 
 fn one_line(text: &str) -> String {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_drill::access::{MAX_SCRIPTS, Scripts};
-use lifeboat_drill::steps::NO_KUBERNETES;
+use lifeboat_drill::internal::access::{MAX_SCRIPTS, Scripts};
+use lifeboat_drill::internal::steps::NO_KUBERNETES;
 
 use crate::spec::{CommandSpec, HostTools, Setup};
 

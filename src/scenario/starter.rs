@@ -10,7 +10,7 @@ mod upgrades;
 
 use std::path::Path;
 
-use toml::Value;
+use serde_json::Value;
 
 use crate::spec::Diagnostic;
 pub(crate) use access::{ScriptLogin, StarterAccess};
@@ -28,7 +28,6 @@ const WORKFLOW: &str = include_str!("starter/workflow.yml");
 ///
 /// # Errors
 /// If the definitions are invalid.
-#[doc(hidden)]
 pub(crate) fn starter_files(
     system: &System,
     directory: &Path,
@@ -45,6 +44,7 @@ pub(crate) fn starter_files(
         Some(drills.lost_cluster()),
         Some(drills.upgrade()),
     ];
+    // A JSON string is valid YAML.
     let workflow = WORKFLOW.replace("{command}", &Value::from(command).to_string());
     let workflow = StarterFile {
         name: String::from("github-workflow.yml"),

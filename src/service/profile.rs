@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_check::model::{ConsumerRules, is_bucket};
 
 use super::description::Service;
-use crate::history::{AppEvent, DRIVER, Event, PublishOutcome, SENDER, TimedEvent};
+use lifeboat_check::history::{AppEvent, DRIVER, Event, PublishOutcome, SENDER, TimedEvent};
 
 #[derive(Debug, Default)]
 pub(crate) struct Profile {
     /// Whether it reads a consumer of a stream that is not a bucket.
-    pub(super) has_worker: bool,
+    pub(crate) has_worker: bool,
     pub(super) acknowledges: bool,
     /// Whether it, or the command that drives it, publishes to a stream.
     pub(super) publishes: bool,

@@ -14,6 +14,8 @@ pub(crate) struct ServiceResults {
     /// Whether the user has named the faults, so that each has to be tried.
     pub(crate) are_requested: bool,
     pub(crate) has_work: bool,
+    pub(crate) has_worker: bool,
+    pub(crate) is_exactly_once: bool,
     pub(crate) has_dependencies: bool,
     pub(crate) directory: PathBuf,
 }
@@ -87,11 +89,25 @@ impl ServiceResults {
             .count()
     }
 
+    /// Whether the service has a worker, and neither a list nor a message has shown its work.
+    pub(crate) fn is_work_unseen(&self) -> bool {
+        let is_unseen = |row: &DrillRow| row.delivery.not_processed.is_none();
+        self.has_worker && !self.has_work && self.rows.iter().all(is_unseen)
+    }
+
+    /// Whether `exactly-once` was requested for work that no drill has seen.
+    pub(crate) fn lacks_work(&self) -> bool {
+        self.is_exactly_once && self.is_work_unseen()
+    }
+
     pub(crate) fn result(&self) -> TestResult {
         let untried = self.untried.len() + self.count(Verdict::Missed);
         if self.count(Verdict::Fail) > 0 {
             TestResult::Fail
-        } else if self.count(Verdict::Inconclusive) > 0 || (self.are_requested && untried > 0) {
+        } else if self.count(Verdict::Inconclusive) > 0
+            || (self.are_requested && untried > 0)
+            || self.lacks_work()
+        {
             TestResult::Inconclusive
         } else {
             TestResult::Pass

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use lifeboat_drill::Fault;
-use toml::Value;
+use serde_json::{Map, Value, json};
 
 use super::description::{Orders, Service};
 use super::drills::ServiceDrill;
 use super::profile::Profile;
+use crate::scenario::Document;
 use crate::spec::OrderTemplate;
 
 /// Before the fault, and again after it.
@@ -39,157 +40,106 @@ impl Service {
     }
 
     pub(crate) fn scenario(&self, drill: ServiceDrill, profile: &Profile) -> String {
-        let mut head = vec![
-            format!("name = {}", text(drill.name())),
-            format!(
-                "about = {}",
-                text(&format!(
-                    "The service does the work of each order, with the fault {}.",
-                    drill.name()
-                ))
-            ),
-            format!("directory = {}", text(&self.directory)),
-        ];
-        head.extend(
-            (!self.definitions.is_empty())
-                .then(|| format!("definitions = {}", list(&self.definitions))),
-        );
-        let steps = Vec::from_iter(
-            self.steps(drill, profile)
-                .iter()
-                .map(|step| format!("    {{ {step} }},\n")),
-        );
-        head.push(format!("step = [\n{}]", steps.concat()));
-        let mut tables = vec![
-            head.join("\n"),
-            format!("[cluster]\nnodes = {}", self.nodes),
-            String::from("[workload]\nrate = 0"),
-        ];
-        let read = self
+        let name = drill.name();
+        let head = json!({
+            "name": name,
+            "about": format!("The service does the work of each order, with the fault {name}."),
+            "directory": self.directory,
+            "definitions": (!self.definitions.is_empty()).then_some(&self.definitions),
+        });
+        let streams: Vec<_> = self
             .streams
             .iter()
-            .filter(|stream| !stream.consumers.is_empty());
-        tables.extend(read.map(|stream| {
-            format!(
-                "[[stream]]\nname = {}\nexternal_consumers = {}",
-                text(&stream.name),
-                list(&stream.consumers)
-            )
-        }));
-        tables.extend([self.app_table(), self.expect_table(drill)]);
-        tables.join("\n\n") + "\n"
+            .filter(|stream| !stream.consumers.is_empty())
+            .map(|stream| json!({ "name": stream.name, "external_consumers": stream.consumers }))
+            .collect();
+        let tables = json!({
+            "cluster": { "nodes": self.nodes },
+            "workload": { "rate": 0 },
+            "stream": (!streams.is_empty()).then_some(streams),
+            "app": [self.app()],
+            "expect": {
+                "lost": "nothing",
+                "delivery": if self.is_exactly_once { "exactly-once" } else { "at-least-once" },
+                "min_acknowledged": 1,
+                "ordered": self.is_ordered.then_some(true),
+                // A new consumer starts from the beginning.
+                "repeats": (drill == ServiceDrill::DeletedConsumer).then_some("any"),
+            },
+        });
+        let mut file = Document::default()
+            .fields(&head)
+            .list("step", &self.steps(drill, profile))
+            .tables(&tables);
+        // The command reports that gap once, after it has tried all faults.
+        if self.is_exactly_once && self.work.is_none() {
+            file = file
+                .comment(
+                    "Without `report_work`, a service that omits or repeats its work can pass.",
+                )
+                .fields(&json!({ "unchecked": "anything" }));
+        }
+        file.into_text()
     }
 
-    fn app_table(&self) -> String {
-        let mut lines = vec![format!(
-            "[[app]]\nname = {}\ncommand = {}\npublishes = false\nconsumes = false",
-            text(Self::APP),
-            text(&self.command)
-        )];
-        let dependencies = self
+    fn app(&self) -> Value {
+        let dependencies: Map<_, _> = self
             .dependencies
             .iter()
-            .map(|dependency| format!("{} = {}", dependency.name, text(&dependency.address)));
-        lines.extend((!self.dependencies.is_empty()).then(|| {
-            format!(
-                "dependencies = {{ {} }}",
-                Vec::from_iter(dependencies).join(", ")
-            )
-        }));
-        lines.extend(self.port.map(|port| format!("port = {port}")));
-        lines.extend(
-            self.kill
-                .as_ref()
-                .map(|kill| format!("kill = {}", text(kill))),
-        );
-        lines.extend(self.restarts.then(|| String::from("restarts = true")));
-        lines.extend(
-            self.allows_other_users
-                .then(|| String::from("allow_other_users = true")),
-        );
-        lines.join("\n")
+            .map(|dependency| (dependency.name.clone(), json!(dependency.address)))
+            .collect();
+        json!({
+            "name": Self::APP,
+            "command": self.command,
+            "publishes": false,
+            "consumes": false,
+            "dependencies": (!dependencies.is_empty()).then_some(dependencies),
+            "port": self.port,
+            "kill": self.kill,
+            "restarts": self.restarts.then_some(true),
+            "allow_other_users": self.allows_other_users.then_some(true),
+        })
     }
 
-    fn expect_table(&self, drill: ServiceDrill) -> String {
-        let delivery = if self.is_exactly_once {
-            "exactly-once"
-        } else {
-            "at-least-once"
-        };
-        let mut lines = vec![format!(
-            "[expect]\nlost = \"nothing\"\ndelivery = \"{delivery}\"\nmin_acknowledged = 1"
-        )];
-        lines.extend(self.is_ordered.then(|| String::from("ordered = true")));
-        // A new consumer starts from the beginning.
-        lines.extend(
-            (drill == ServiceDrill::DeletedConsumer).then(|| String::from("repeats = \"any\"")),
-        );
-        lines.join("\n")
-    }
-
-    fn steps(&self, drill: ServiceDrill, profile: &Profile) -> Vec<String> {
-        let idle = self
-            .idle
-            .map_or_else(String::new, |idle| format!(" idle = {} ", time(idle)));
-        let wait = format!("wait_consumed = {{{idle}}}");
+    fn steps(&self, drill: ServiceDrill, profile: &Profile) -> Vec<Value> {
+        let wait = json!({ "wait_consumed": { "idle": self.idle.map(time) } });
+        let outage = (drill == ServiceDrill::Outage).then(|| time(self.outage));
         let mut steps = self.place(FEW_ORDERS, drill);
         steps.push(wait.clone());
-        for Round {
-            fault,
-            call,
-            orders,
-        } in self.rounds(drill, profile)
-        {
-            let mut fields = vec![format!("fault = {}", text(&fault))];
-            fields.extend(call.map(|call| format!("call = {call}")));
-            fields.extend(
-                (drill == ServiceDrill::Outage).then(|| format!("for = {}", time(self.outage))),
-            );
-            steps.push(format!("begin_fault = {{ {} }}", fields.join(", ")));
-            steps.extend(self.place(orders, drill));
-            steps.push(String::from("end_fault = {}"));
+        for round in self.rounds(drill, profile) {
+            let fault = json!({ "fault": round.fault, "call": round.call, "for": outage });
+            steps.push(json!({ "begin_fault": fault }));
+            steps.extend(self.place(round.orders, drill));
+            steps.push(json!({ "end_fault": {} }));
             let leaves_work = [ServiceDrill::Crash, ServiceDrill::SlowJob].contains(&drill);
             steps.extend(leaves_work.then(|| wait.clone()));
         }
         steps.extend(self.place(FEW_ORDERS, ServiceDrill::NoFault));
         steps.push(wait);
-        steps.extend(
-            self.work
-                .as_ref()
-                .map(|work| format!("report_work = {{ command = {} }}", text(work))),
-        );
+        if let Some(work) = &self.work {
+            steps.push(json!({ "report_work": { "command": work } }));
+        }
         steps
     }
 
-    fn place(&self, orders: u64, drill: ServiceDrill) -> Vec<String> {
+    fn place(&self, orders: u64, drill: ServiceDrill) -> Vec<Value> {
         match &self.orders {
             Orders::Sent(templates) => {
                 // The faults of servers and connections hit in the middle of the orders.
-                let every = if drill >= ServiceDrill::Delay {
-                    ", every = \"10ms\""
-                } else {
-                    ""
-                };
+                let every = (drill >= ServiceDrill::Delay).then_some("10ms");
                 let step = |template: &OrderTemplate| {
-                    let (subject, payload) = (text(template.subject()), text(template.payload()));
-                    format!(
-                        "send = {{ subject = {subject}, payload = {payload}, orders = {orders}{every} }}"
-                    )
+                    let (subject, payload) = (template.subject(), template.payload());
+                    json!({ "send": { "subject": subject, "payload": payload, "orders": orders, "every": every } })
                 };
                 templates.iter().map(step).collect()
             }
             Orders::Driven(command) => {
-                let within = Duration::from_secs(120)
-                    + if drill == ServiceDrill::Outage {
-                        self.outage
-                    } else {
-                        Duration::ZERO
-                    };
-                vec![format!(
-                    "drive = {{ command = {}, orders = {orders}, within = {} }}",
-                    text(command),
-                    time(within)
-                )]
+                let mut within = Duration::from_secs(120);
+                if drill == ServiceDrill::Outage {
+                    within += self.outage;
+                }
+                let drive = json!({ "command": command, "orders": orders, "within": time(within) });
+                vec![json!({ "drive": drive })]
             }
         }
     }
@@ -278,14 +228,48 @@ fn crashes(profile: &Profile) -> Vec<Round> {
     rounds
 }
 
-fn text(value: &str) -> Value {
-    Value::from(value)
+fn time(duration: Duration) -> String {
+    humantime::format_duration(duration).to_string()
 }
 
-fn list(values: &[String]) -> Value {
-    Value::from(values.to_vec())
-}
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
 
-fn time(duration: Duration) -> Value {
-    Value::from(humantime::format_duration(duration).to_string())
+    use super::*;
+    use crate::scenario::load;
+
+    #[test]
+    fn the_commands_of_a_user_stay_text() {
+        let command = "printf '%s\\n' \"a\" '''\n[[step]]\nwipe = \"n1\"\n\\";
+        let service = Service {
+            command: command.to_owned(),
+            directory: String::from("."),
+            orders: Orders::Driven(command.to_owned()),
+            work: Some(command.to_owned()),
+            dependencies: Vec::new(),
+            is_exactly_once: true,
+            is_ordered: false,
+            definitions: Vec::new(),
+            streams: Vec::new(),
+            port: None,
+            kill: Some(command.to_owned()),
+            restarts: false,
+            allows_other_users: false,
+            idle: None,
+            outage: Duration::ZERO,
+            nodes: 1,
+        };
+        let text = service.scenario(ServiceDrill::NoFault, &Profile::default());
+        let file: Value = toml::from_str(&text).unwrap();
+        for field in [
+            "/app/0/command",
+            "/app/0/kill",
+            "/step/0/drive/command",
+            "/step/4/report_work/command",
+        ] {
+            assert_eq!(file.pointer(field).unwrap(), command, "{field}");
+        }
+        assert_eq!(load(Path::new("x.toml"), &text).unwrap().steps.len(), 5);
+    }
 }

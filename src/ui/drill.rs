@@ -2,22 +2,23 @@
 //! cluster, load and fault if only one drill runs. Otherwise log lines are printed.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use console::{Term, style};
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 
 use super::live_status::LiveStatus;
 use super::terminal_frame::fit;
 use super::{clock, status};
-use crate::checker::RunRecord;
+use crate::checker::Run;
 use crate::environment::{LoadCounters, ProgressListener};
-use crate::history::{Event, StepResult};
 use crate::model::TestResult;
 use crate::report::headline;
 use crate::report::printable;
+use lifeboat_check::history::{Event, StepResult};
 
 /// The interval between redraws.
 const TICK: Duration = Duration::from_millis(120);
@@ -26,7 +27,7 @@ const SPINNER_WIDTH: usize = 3;
 
 /// The progress of all drills of a command.
 #[derive(Debug, Clone)]
-pub struct DrillProgress {
+pub(crate) struct DrillProgress {
     live: Option<MultiProgress>,
     /// The number of drills that are running.
     running: Arc<AtomicUsize>,
@@ -36,7 +37,7 @@ pub struct DrillProgress {
 
 /// The progress of one drill.
 #[derive(Debug)]
-pub struct SingleDrillProgress {
+pub(crate) struct SingleDrillProgress {
     name: String,
     status: Arc<Mutex<LiveStatus>>,
     /// The lines of this drill, among those of all drills.
@@ -47,7 +48,7 @@ pub struct SingleDrillProgress {
 
 impl DrillProgress {
     /// Creates a progress that draws live lines, or prints log lines if `draw` is false.
-    pub fn new(draw: bool) -> Self {
+    pub(crate) fn new(draw: bool) -> Self {
         Self {
             live: draw.then(MultiProgress::new),
             running: Arc::default(),
@@ -69,7 +70,7 @@ impl DrillProgress {
     }
 
     /// Announces a drill and returns its progress.
-    pub fn start(&self, name: &str, about: &str) -> SingleDrillProgress {
+    pub(crate) fn start(&self, name: &str, about: &str) -> SingleDrillProgress {
         self.running.fetch_add(1, Ordering::Relaxed);
         let status = Arc::default();
         let live = self.live.as_ref().map(|all| {
@@ -105,7 +106,7 @@ impl DrillProgress {
         let prefix_width = name.chars().count() + SPINNER_WIDTH;
         let text = move |_: &_, out: &mut dyn fmt::Write| {
             let is_alone = running.load(Ordering::Relaxed) == 1;
-            let (title, details) = lock(&status).lines(Instant::now(), is_alone);
+            let (title, details) = status.lock().lines(Instant::now(), is_alone);
             let width = usize::from(Term::stderr().size().1);
             let _written = out.write_str(&fit(&title, width.saturating_sub(prefix_width)));
             for line in details {
@@ -124,13 +125,9 @@ impl Drop for SingleDrillProgress {
     }
 }
 
-fn lock(status: &Mutex<LiveStatus>) -> MutexGuard<'_, LiveStatus> {
-    status.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl SingleDrillProgress {
     /// Prints the result and removes the live lines.
-    pub fn finish(&self, run: &RunRecord) {
+    pub(crate) fn finish(&self, run: &Run) {
         let symbol = match (run.is_as_expected(), run.result()) {
             (true, _) => style("●").green(),
             (false, TestResult::Inconclusive) => style("●").yellow(),
@@ -148,7 +145,7 @@ impl SingleDrillProgress {
     }
 
     fn set_activity(&self, text: &str) {
-        lock(&self.status).set_activity(text);
+        self.status.lock().set_activity(text);
         self.log(text);
     }
 
@@ -185,7 +182,7 @@ impl ProgressListener for SingleDrillProgress {
                 (style("?").yellow(), reason.clone())
             }
         };
-        let activity = lock(&self.status).activity().to_owned();
+        let activity = self.status.lock().activity().to_owned();
         self.print_above(&format!(
             "  {symbol} {} {activity} {}",
             style(&self.name).dim(),
@@ -210,10 +207,10 @@ impl ProgressListener for SingleDrillProgress {
     }
 
     fn counters(&self, counters: &Arc<LoadCounters>) {
-        lock(&self.status).set_counters(counters);
+        self.status.lock().set_counters(counters);
     }
 
     fn event(&self, event: &Event) {
-        lock(&self.status).update(event, Instant::now());
+        self.status.lock().update(event, Instant::now());
     }
 }

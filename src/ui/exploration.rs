@@ -4,13 +4,12 @@ use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 
 use super::{clock, status};
 use crate::explore::{Exploration, ExploreListener, Reduction};
 use crate::report::printable;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 const TICK: Duration = Duration::from_millis(120);
 /// The interval between log lines if nothing is drawn.
@@ -71,7 +70,7 @@ impl ExploreListener for ExplorationProgress {
             }
             return bar.set_message(printable(&text).into_owned());
         }
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock();
         if logged.elapsed() >= LOG_INTERVAL {
             *logged = Instant::now();
             let reducing: Vec<_> = reducing.iter().map(|one| one.simplest().label()).collect();

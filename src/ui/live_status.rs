@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::environment::{LoadCounters, Throughput};
-use crate::history::{Event, Observation};
 use crate::report::{align_lines, cluster_lines, workload_lines};
+use lifeboat_check::history::{Event, Observation};
 
 /// The most lines below the first.
 const MAX_DETAILS: usize = 12;
@@ -131,7 +131,7 @@ impl LatestFault {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{NodeObservation, NodeStatus};
+    use lifeboat_check::history::{NodeObservation, NodeStatus};
 
     #[test]
     fn shows_cluster_load_and_latest_fault() {

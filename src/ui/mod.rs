@@ -1,6 +1,5 @@
 //! Terminal output. Data goes to standard output, everything else to standard error. No other code prints.
 
-mod deprecated;
 mod drill;
 mod exploration;
 mod live_status;
@@ -13,16 +12,16 @@ use std::error::Error;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use indicatif::ProgressDrawTarget;
 use serde_json::{Value, json};
 
 use crate::exit::Exit;
 use crate::report::{Detail, printable};
 
-pub use deprecated::*;
-pub use drill::DrillProgress;
+pub(crate) use drill::DrillProgress;
 pub(crate) use exploration::ExplorationProgress;
-pub use terminal_frame::TerminalFrame;
-pub use transfer::{AccountBars, TransferProgress};
+pub(crate) use terminal_frame::TerminalFrame;
+pub(crate) use transfer::{AccountBars, TransferProgress};
 pub(crate) use verbose::enable_verbose;
 pub(crate) use wrap::{wrap_indented, wrap_prose, wrap_report};
 
@@ -31,7 +30,7 @@ pub(crate) use wrap::{wrap_indented, wrap_prose, wrap_report};
 /// # Errors
 /// Returns write errors, because a result that was not written must not look like a success. Ignores closed
 /// pipes.
-pub fn print(text: &str) -> io::Result<()> {
+pub(crate) fn print(text: &str) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
     match writeln!(stdout, "{}", printable(text)).and_then(|()| stdout.flush()) {
         // Readers such as `head` stop early.
@@ -41,7 +40,7 @@ pub fn print(text: &str) -> io::Result<()> {
 }
 
 /// Returns standard output with a large buffer, for binary or long data.
-pub fn output() -> impl io::Write {
+pub(crate) fn output() -> impl io::Write {
     io::BufWriter::with_capacity(1 << 16, io::stdout().lock())
 }
 
@@ -51,7 +50,7 @@ pub(crate) fn error_output() -> std::process::Stdio {
 }
 
 /// Whether standard output is a terminal, where data and progress would mix.
-pub fn output_is_terminal() -> bool {
+pub(crate) fn output_is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
@@ -59,7 +58,7 @@ pub fn output_is_terminal() -> bool {
 static JSON_EVENTS: AtomicBool = AtomicBool::new(false);
 
 /// Writes JSON events to standard error from now on, one per line.
-pub fn enable_json_events() {
+pub(crate) fn enable_json_events() {
     JSON_EVENTS.store(true, Ordering::Relaxed);
 }
 
@@ -81,7 +80,7 @@ fn event(name: &str, mut fields: Value) {
 }
 
 /// Prints a status line to standard error, or a `note` event with `--json`.
-pub fn status(text: &str) {
+pub(crate) fn status(text: &str) {
     if json_events_enabled() {
         return event("note", json!({ "text": text }));
     }
@@ -90,7 +89,7 @@ pub fn status(text: &str) {
 }
 
 /// Prints an error with its causes, or an `error` event with the exit code with `--json`.
-pub fn report_error(error: &dyn Error, exit: Exit) {
+pub(crate) fn report_error(error: &dyn Error, exit: Exit) {
     report_error_with(error, exit, None);
 }
 
@@ -143,9 +142,10 @@ pub(crate) fn detail() -> Detail {
     }
 }
 
-/// Whether progress can be drawn: standard error is a terminal, and neither `--no-progress` nor `--verbose` is set.
-pub fn can_draw(no_progress: bool) -> bool {
-    !no_progress && detail() == Detail::Brief && io::stderr().is_terminal()
+/// Whether progress can be drawn: standard error is a terminal that can move its cursor, and neither `--no-progress` nor
+/// `--verbose` is set. With `TERM=dumb`, progress bars are hidden together with the lines that are printed through them.
+pub(crate) fn can_draw(no_progress: bool) -> bool {
+    !no_progress && detail() == Detail::Brief && !ProgressDrawTarget::stderr().is_hidden()
 }
 
 /// Returns the time of day in UTC, for log lines.

@@ -10,7 +10,7 @@ use crate::report::printable;
 
 /// Lines that are redrawn in place.
 #[derive(Debug)]
-pub struct TerminalFrame {
+pub(crate) struct TerminalFrame {
     terminal: Term,
     /// The number of lines that are on the terminal.
     drawn: usize,
@@ -24,7 +24,7 @@ impl Default for TerminalFrame {
 
 impl TerminalFrame {
     /// Creates an empty frame on standard output.
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             terminal: Term::stdout(),
             drawn: 0,
@@ -32,10 +32,9 @@ impl TerminalFrame {
     }
 
     /// Replaces the lines with those of `text`, in one write. Cuts off what does not fit the terminal.
-    pub fn draw(&mut self, text: &str) {
+    pub(crate) fn draw(&mut self, text: &str) {
         let (height, width) = self.terminal.size();
-        let size = (usize::from(width), usize::from(height));
-        let (output, lines) = update(text, self.drawn, size);
+        let (output, lines) = update(text, self.drawn, width.into(), height.into());
         self.drawn = lines;
         let mut out = io::stdout().lock();
         // A closed terminal must not stop the command.
@@ -44,7 +43,7 @@ impl TerminalFrame {
 }
 
 /// Returns the output that replaces the previous lines, and the new number of lines.
-fn update(text: &str, drawn: usize, (width, height): (usize, usize)) -> (String, usize) {
+fn update(text: &str, drawn: usize, width: usize, height: usize) -> (String, usize) {
     let text = printable(text);
     let mut output = String::new();
     if drawn > 0 {
@@ -72,11 +71,11 @@ mod tests {
 
     #[test]
     fn replaces_previous_lines_and_fits_the_terminal() {
-        let (output, lines) = update("one\ntwo", 0, (80, 24));
+        let (output, lines) = update("one\ntwo", 0, 80, 24);
         assert_eq!(output, "\rone\x1b[K\n\rtwo\x1b[K\n\x1b[J");
-        let (output, _) = update(&"x".repeat(100), lines, (80, 24));
+        let (output, _) = update(&"x".repeat(100), lines, 80, 24);
         assert!(output.starts_with("\x1b[2A\rx"));
         assert_eq!(output.matches('x').count(), 78);
-        assert_eq!(update("1\n2\n3\n4", 0, (80, 3)).1, 2);
+        assert_eq!(update("1\n2\n3\n4", 0, 80, 3).1, 2);
     }
 }

@@ -1,21 +1,22 @@
 //! Progress of backups, restores and restore tests: a bar for each stream on a terminal, JSON events, or a log line every ten
 //! seconds.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytesize::ByteSize;
 use console::style;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::{clock, event, json_events_enabled, status};
-use crate::compat::backup_output::{STREAM_EVENT, old_event};
 use crate::report::elapsed_text;
 use crate::report::printable;
 use crate::restore_test::{RestoreTestListener, StreamTest};
-use lifeboat_archive::model::count;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_engine::internal::backup::{
     AccountProgress, BackupError, BackupSummary, Progress, RestoreSummary,
 };
 
@@ -28,7 +29,7 @@ const EVENT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The progress of one transfer.
 #[derive(Debug)]
-pub struct TransferProgress {
+pub(crate) struct TransferProgress {
     /// The stream, if the command transfers several.
     name: Option<String>,
     /// The bar of this transfer, among those of all transfers.
@@ -59,7 +60,7 @@ impl Phase {
 
 impl TransferProgress {
     /// Creates a progress that draws a bar, or prints log lines if `draw` is false.
-    pub fn new(draw: bool) -> Self {
+    pub(crate) fn new(draw: bool) -> Self {
         let all = (draw && !json_events_enabled()).then(MultiProgress::new);
         Self::with(None, all)
     }
@@ -75,7 +76,7 @@ impl TransferProgress {
     }
 
     /// Removes the bar.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         if let Some((_, bar)) = &self.bar {
             bar.finish_and_clear();
         }
@@ -90,7 +91,7 @@ impl TransferProgress {
 
     /// Prints a log line or an event, if the last one is old enough.
     fn report(&self, bytes: u64) {
-        let mut phase = self.phase.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut phase = self.phase.lock();
         let elapsed = phase.started.elapsed();
         let interval = if json_events_enabled() {
             EVENT_INTERVAL
@@ -128,7 +129,7 @@ fn bar_style(template: &str) -> ProgressStyle {
 
 impl Progress for TransferProgress {
     fn phase(&self, name: &'static str, total: Option<u64>) {
-        *self.phase.lock().unwrap_or_else(PoisonError::into_inner) = Phase::new(name, total);
+        *self.phase.lock() = Phase::new(name, total);
         let Some((_, bar)) = &self.bar else {
             if json_events_enabled() {
                 let fields = json!({ "stream": self.name, "phase": name, "total": total });
@@ -171,7 +172,7 @@ impl Progress for TransferProgress {
 
 /// The progress of a backup or restore of an account.
 #[derive(Debug)]
-pub struct AccountBars {
+pub(crate) struct AccountBars {
     all: Option<MultiProgress>,
     /// The number of finished streams. Hidden until the transfer begins.
     overall: ProgressBar,
@@ -179,7 +180,7 @@ pub struct AccountBars {
 
 impl AccountBars {
     /// Creates a progress that draws a bar for each stream, or prints log lines if `draw` is false.
-    pub fn new(draw: bool) -> Self {
+    pub(crate) fn new(draw: bool) -> Self {
         Self {
             all: (draw && !json_events_enabled()).then(MultiProgress::new),
             overall: ProgressBar::hidden(),
@@ -187,7 +188,7 @@ impl AccountBars {
     }
 
     /// Removes all bars.
-    pub fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.overall.finish_and_clear();
         if let Some(all) = &self.all {
             let _cleared = all.clear();
@@ -203,10 +204,6 @@ impl AccountBars {
         result: Result<&str, &str>,
     ) {
         if json_events_enabled() {
-            let fields = STREAM_EVENT.add_to(fields);
-            if let Some(old_name) = old_event(event_name) {
-                event(old_name, fields.clone());
-            }
             return event(event_name, fields);
         }
         self.overall.inc(1);
@@ -271,17 +268,17 @@ impl AccountProgress for AccountBars {
         let fields = json!({
             "stream": restored.stream,
             "skipped": restored.skipped,
-            "messages": restored.messages,
+            "messages": restored.lasting_messages(),
             "seconds": restored.elapsed.as_secs_f64(),
-            "missing": restored.missing,
+            "missing": restored.findings.texts(Kind::Incomplete),
         });
         let text = if restored.skipped {
             String::from("skipped, because the stream exists")
         } else {
-            let messages = count(restored.messages, "message");
+            let messages = count(restored.lasting_messages(), "message");
             format!("{messages} in {}", elapsed_text(restored.elapsed))
         };
-        let is_unrestored = restored.skipped && !restored.missing.is_empty();
+        let is_unrestored = restored.skipped && restored.findings.has(Kind::Incomplete);
         let outcome = if is_unrestored {
             Err(&*text)
         } else {

@@ -1,44 +1,40 @@
 //! Breaks long lines between words, where a terminal would break them anywhere.
 
-use console::{Term, measure_text_width};
+use console::Term;
+use textwrap::core::Word;
+use textwrap::{Options, WordSeparator, WordSplitter};
 
 const COMMAND_INDENTATION: &str = "     ";
 
-/// Wraps the indented lines of a text for standard output. Tables and commands have no indentation, and files have no width.
+/// Wraps the indented lines of a text for standard output. Tables and commands have no indentation.
 pub(crate) fn wrap_indented(text: &str) -> String {
-    match Term::stdout().size_checked() {
-        Some((_, columns)) => {
-            Vec::from_iter(text.lines().map(|line| wrap(line, columns.into()))).join("\n")
-        }
-        None => text.to_owned(),
-    }
+    wrap_lines(text, |_, line| line.starts_with(' '))
 }
 
-/// Also breaks the first line, which is a sentence.
+/// Wraps the indented lines and the first line, which is a sentence.
 pub(crate) fn wrap_report(text: &str) -> String {
-    match (text.split_once('\n'), Term::stdout().size_checked()) {
-        (Some((answer, rest)), Some((_, columns))) => {
-            format!(
-                "{}\n{}",
-                break_words(answer, "", columns.into()),
-                wrap_indented(rest)
-            )
-        }
-        _ => wrap_indented(text),
-    }
+    let has_details = text.contains('\n');
+    wrap_lines(text, |index, line| {
+        (index == 0 && has_details) || line.starts_with(' ')
+    })
 }
 
 /// Wraps a text without tables. Its commands are indented by at least [`COMMAND_INDENTATION`], or stand in backticks.
 pub(crate) fn wrap_prose(text: &str) -> String {
+    wrap_lines(text, |_, line| !line.starts_with(COMMAND_INDENTATION))
+}
+
+/// Wraps the lines that `is_prose` selects by their index and text. A file has no width, so its lines stay whole.
+fn wrap_lines(text: &str, is_prose: impl Fn(usize, &str) -> bool) -> String {
     let Some((_, columns)) = Term::stdout().size_checked() else {
         return text.to_owned();
     };
-    let lines = text.lines().map(|line| {
-        if line.starts_with(COMMAND_INDENTATION) {
-            return line.to_owned();
+    let lines = text.lines().enumerate().map(|(index, line)| {
+        if is_prose(index, line) {
+            wrap(line, columns.into())
+        } else {
+            line.to_owned()
         }
-        let words = line.trim_start_matches(' ');
-        break_words(words, &line[..line.len() - words.len()], columns.into())
     });
     lines.collect::<Vec<_>>().join("\n")
 }
@@ -46,30 +42,24 @@ pub(crate) fn wrap_prose(text: &str) -> String {
 fn wrap(line: &str, columns: usize) -> String {
     let words = line.trim_start_matches(' ');
     let indentation = &line[..line.len() - words.len()];
-    if indentation.is_empty() {
-        return line.to_owned();
-    }
-    break_words(words, indentation, columns)
+    let continuation = format!("{indentation}  ");
+    let options = Options::new(columns)
+        .initial_indent(indentation)
+        .subsequent_indent(&continuation)
+        .word_separator(WordSeparator::Custom(find_words))
+        .word_splitter(WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(words, options)
 }
 
-fn break_words(words: &str, indentation: &str, columns: usize) -> String {
-    let mut rows: Vec<String> = Vec::new();
-    // A line break would end a command for the shell into which it is pasted.
+/// A command in backticks is one word, because a line break would end it for the shell into which it is pasted.
+fn find_words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     let mut is_in_command = false;
-    let ends_word = |character| {
+    let words = line.split_inclusive(move |character| {
         is_in_command ^= character == '`';
         character == ' ' && !is_in_command
-    };
-    for word in words.split(ends_word) {
-        match rows.last_mut() {
-            Some(row) if measure_text_width(row) + measure_text_width(word) < columns => {
-                row.extend([" ", word])
-            }
-            Some(_) => rows.push(format!("{indentation}  {word}")),
-            None => rows.push(format!("{indentation}{word}")),
-        }
-    }
-    rows.join("\n")
+    });
+    Box::new(words.map(Word::from))
 }
 
 #[cfg(test)]
@@ -77,14 +67,15 @@ mod tests {
     use super::wrap;
 
     #[test]
-    fn only_indented_lines_break_and_words_stay_whole() {
+    fn words_and_commands_stay_whole() {
         assert_eq!(
             wrap("  fail: lost a/very/long/path now", 12),
             "  fail: lost\n    a/very/long/path\n    now"
         );
         assert_eq!(
-            wrap("lifeboat report some/run", 12),
-            "lifeboat report some/run"
+            wrap("  use --fail-on-known", 12),
+            "  use
+    --fail-on-known"
         );
         assert_eq!(
             wrap("  run `lifeboat accept A` now", 12),

@@ -5,7 +5,7 @@ use std::fs;
 use crate::support::{root, run_python};
 
 /// Each case runs on the versions after its name.
-macro_rules! cases {
+macro_rules! versioned_cases {
     ($module:ident: $($(#[$attribute:meta])* $case:ident: $($version:literal)+,)*) => {
         $(#[test]
         $(#[$attribute])*
@@ -15,7 +15,7 @@ macro_rules! cases {
     };
 }
 
-cases! {
+versioned_cases! {
     commands:
     #[ignore = "slow"]
     removal_logs_in_as_the_system_user: "2.15.1",
@@ -25,7 +25,7 @@ cases! {
     context_keeps_the_variable_that_it_reads: "2.15.1",
 }
 
-cases! {
+versioned_cases! {
     pages:
     #[ignore = "slow"]
     leaf_page_keeps_the_live_stream: "2.12.8" "2.15.1",
@@ -39,7 +39,7 @@ cases! {
     keys_and_objects_are_put_back: "2.15.1",
 }
 
-cases! {
+versioned_cases! {
     copies:
     #[ignore = "slow"]
     mirror_that_is_ahead_is_saved_and_created_again: "2.12.8" "2.15.1",
@@ -58,7 +58,7 @@ cases! {
     damaged_mirror_is_copied_and_created_again: "2.12.8",
 }
 
-cases! {
+versioned_cases! {
     consumers:
     #[ignore = "slow"]
     consumer_that_is_ahead_gets_the_skipped_messages: "2.12.8",
@@ -69,7 +69,7 @@ cases! {
     refused_positions_apply_after_a_restore: "2.15.1",
 }
 
-cases! {
+versioned_cases! {
     settings:
     #[ignore = "slow"]
     queue_is_restored_with_limits_retention: "2.10.26" "2.12.8" "2.15.1",
@@ -89,7 +89,7 @@ cases! {
     stream_without_a_way_back_is_replaced_once_it_has_room: "2.15.1",
 }
 
-cases! {
+versioned_cases! {
     accounts:
     #[ignore = "slow"]
     full_account_gets_a_higher_limit: "2.15.1",
@@ -99,7 +99,7 @@ cases! {
     corrected_jwt_brings_the_streams_back: "2.15.1",
 }
 
-cases! {
+versioned_cases! {
     damage:
     #[ignore = "slow"]
     damaged_replica_is_moved_aside: "2.15.1",

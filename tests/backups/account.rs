@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use lifeboat_archive::Level;
-use lifeboat_archive::offline::{BackupFiles, VerifyResult, verify};
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::offline::{BackupFiles, VerifyResult, verify};
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -227,7 +227,13 @@ async fn backs_up_an_account_without_streams() {
     let context = TestContext::start(1).await;
     let target = context.path("account");
     let _called = context
-        .call(&["backup", "account", target.to_str().unwrap()])
+        .call(&[
+            "backup",
+            "account",
+            target.to_str().unwrap(),
+            "--allow",
+            "no-streams",
+        ])
         .expect_code(0);
     assert_eq!(entries(&target), ["lifeboat-account.json"]);
 }

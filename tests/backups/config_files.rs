@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lifeboat_archive::ArchiveFormat;
+use lifeboat_archive::internal::ArchiveFormat;
 use rstest::rstest;
 use serde_json::{Value, json};
 
@@ -457,7 +457,7 @@ async fn reports_rejected_changes_and_completed_steps() {
     let called = apply(&context, &saved, &["--update-streams"]).expect_code(15);
     assert!(
         called.stderr.contains(
-            "rejected: consumer odd of stream ZZZ differs, but the server rejected the update"
+            "refused: consumer odd of stream ZZZ differs, but the server rejected the update"
         ),
         "{}",
         called.stderr
@@ -701,10 +701,12 @@ async fn creates_consumers_at_their_saved_positions(#[case] version: &str) {
     let called = apply(&other, &unsaved, &["--positions"]).expect_code(15);
     let unsaved = "consumer billing of stream EVENTS was saved without its position";
     assert!(called.stderr.contains(unsaved), "{}", called.stderr);
-    let called = apply(&other, &saved, &["--positions", "--dry-run"]).expect_code(0);
+    // The other server has equal messages with other times.
+    let called = apply(&other, &saved, &["--positions", "--dry-run"]).expect_code(15);
     let step = "create consumer billing of stream EVENTS, after sequence 6";
     assert!(called.stdout.contains(step), "{}", called.stdout);
-    let _called = apply(&other, &saved, &["--positions"]).expect_code(0);
+    let options = ["--positions", "--allow", "unverified-position"];
+    let _called = apply(&other, &saved, &options).expect_code(0);
     assert_eq!(consume(&other, "EVENTS", "billing", 4).await, [7, 8, 9, 10]);
     // A work queue has only messages that were not acknowledged.
     assert_eq!(consume(&other, "JOBS", "billing", 1).await, [1]);

@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
-use lifeboat_engine::backup::{BackupError, StreamBackup};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_engine::internal::backup::{BackupError, StreamBackup};
 use rstest::rstest;
 use serde_json::json;
 

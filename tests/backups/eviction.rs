@@ -4,9 +4,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use lifeboat_archive::BackupLayout;
-use lifeboat_engine::backup::{BackupError, BackupOptions, BackupSummary, back_up_stream};
-use lifeboat_engine::jetstream::SnapshotOptions;
+use lifeboat_archive::internal::BackupLayout;
+use lifeboat_engine::internal::backup::{
+    BackupError, BackupOptions, BackupSummary, back_up_stream,
+};
+use lifeboat_engine::internal::jetstream::SnapshotOptions;
 use rstest::rstest;
 use serde_json::json;
 
@@ -39,6 +41,7 @@ async fn back_up_during_eviction(
             ..SnapshotOptions::default()
         },
         retries,
+        ..BackupOptions::default()
     };
     let backup = back_up_stream(&connection, STREAM, target, options, Arc::new(()));
     let eviction = async {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use lifeboat_archive::offline::{BackupFiles, VerifyResult, verify};
-use lifeboat_archive::{ArchiveFormat, Level};
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::offline::{BackupFiles, VerifyResult, verify};
+use lifeboat_archive::internal::{ArchiveFormat, Level};
+use lifeboat_engine::internal::backup::{
     BackupError, BackupOptions, BackupSummary, Progress, RestoreOptions, back_up_stream,
     restore_stream,
 };
@@ -63,14 +63,13 @@ async fn start_with_large_stream() -> TestContext {
 }
 
 /// Runs a backup until its first chunk. It continues when the returned future is awaited.
-async fn begin_backup(
-    context: &TestContext,
-    target: &Path,
+async fn begin_backup<'a>(
+    context: &'a TestContext,
+    target: &'a Path,
 ) -> impl Future<Output = Result<BackupSummary, BackupError>> {
     let first = Arc::new(FirstChunk::of("receiving"));
     let options = BackupOptions::default();
-    let backup = back_up_stream(&context.connection, STREAM, target, options, first.clone());
-    let mut backup = Box::pin(backup);
+    let mut backup = back_up_stream(&context.connection, STREAM, target, options, first.clone());
     tokio::select! {
         biased;
         () = first.arrived.notified() => {}

@@ -5,8 +5,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use lifeboat_archive::Level;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, VerifyResult, verify, verify_account};
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::offline::{
+    AccountFiles, BackupFiles, VerifyResult, verify, verify_account,
+};
 use lifeboat_wait::{Probe, pause_for, until};
 use rstest::rstest;
 use serde_json::json;

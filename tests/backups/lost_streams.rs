@@ -119,11 +119,8 @@ async fn a_surviving_copy_is_replaced_only_on_request() {
     });
     caught_up.await.unwrap();
 
-    for (options, code, messages) in [(&[][..], 12, 10), (&["--with-copies"], 0, 0)] {
-        context
-            .api("STREAM.DELETE.ORDERS", &json!({}))
-            .await
-            .unwrap();
+    context.delete_stream("ORDERS").await;
+    for (options, code, messages) in [(&[][..], 15, 10), (&["--with-copies"], 0, 0)] {
         let _restored = context
             .call(&[&["restore", "account", backup, "--replace-empty"], options].concat())
             .expect_code(code);

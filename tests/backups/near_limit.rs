@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::sync::Once;
 
-use lifeboat_engine::backup::{BackupError, Progress, RestoreOptions, restore_stream};
+use lifeboat_engine::internal::backup::{BackupError, Progress, RestoreOptions, restore_stream};
 use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;

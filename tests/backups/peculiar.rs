@@ -64,7 +64,8 @@ async fn saves_all_messages_of_a_work_queue_with_a_limit(
         let target = context.path(&format!("{version}-{number}"));
         let summary = tokio::task::block_in_place(|| context.call_backup("JOBS", &target));
         let _backup = summary.expect_code(0);
-        let archive = lifeboat_archive::BackupLayout::at(&target).archive(context.format());
+        let archive =
+            lifeboat_archive::internal::BackupLayout::at(&target).archive(context.format());
         let messages = crate::support::read_archive(&archive).unwrap().messages;
         let saved = messages
             .iter()

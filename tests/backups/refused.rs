@@ -3,8 +3,8 @@
 use std::fs;
 use std::future::pending;
 
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
-use lifeboat_engine::backup::{BackupError, IfExists, RestoreOptions, restore_stream};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_engine::internal::backup::{BackupError, IfExists, RestoreOptions, restore_stream};
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
 use semver::Version;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::{
     AccountOptions, AccountProgress, BackupError, BackupOptions, BackupSummary, Progress,
     RestoreSummary, back_up_account, back_up_stream,
 };
@@ -92,7 +92,15 @@ async fn jobs_that_last_less_than_a_round_trip_are_saved(
     let mut connect = context.connect_arguments();
     connect[1] = start_link(connect[1].clone(), |_| Duration::from_millis(15)).await;
     let directory = context.path("backup");
-    let backup = ["backup", "stream", STREAM, directory.to_str().unwrap()].map(String::from);
+    // Nothing proves this backup complete, but it has the jobs all the same.
+    let backup = [
+        "backup",
+        "stream",
+        STREAM,
+        directory.to_str().unwrap(),
+        "--allow=jobs-in-transit",
+    ]
+    .map(String::from);
     let called = block_in_place(|| Lifeboat::new().call(&[&backup[..], &connect].concat()));
     let _saved = called.expect_code(0);
     workers.shutdown().await;
@@ -286,7 +294,7 @@ async fn job_that_moved_is_reported_after_a_second_interruption() {
         }
     };
     interrupt(false).await;
-    let unfinished = lifeboat_archive::offline::resumable_path(&backup);
+    let unfinished = lifeboat_archive::internal::offline::resumable_path(&backup);
     std::fs::remove_file(unfinished.join("lifeboat-start.json")).unwrap();
     let config = json!({ "durable_name": "worker", "ack_policy": "explicit" });
     connection.create_consumer("B", &config).await.unwrap();

@@ -480,7 +480,7 @@ async fn an_unknown_patch_release_is_tested_offline_on_its_series() {
         ("2.15.99", 0, "testing with 2.15."),
         ("2.99.1", 14, "was not found"),
     ] {
-        let manifest = backup.join(lifeboat_archive::MANIFEST_FILE);
+        let manifest = backup.join(lifeboat_archive::internal::MANIFEST_FILE);
         crate::support::context::edit_json(&manifest, |manifest| {
             manifest["server"] = json!(version)
         });

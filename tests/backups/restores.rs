@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_archive::BackupLayout;
+use lifeboat_archive::internal::BackupLayout;
 use lifeboat_harness::Cluster;
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
@@ -355,13 +355,12 @@ async fn expired_messages_do_not_count_as_missing(#[values("2.15.1", "2.12.8")] 
     .unwrap();
     context.delete_stream(STREAM).await;
     let called = context
-        .call_restore(&summary.directory, &["--json"])
+        .call_restore(&summary.directory, &["--json", "--allow", "all-expired"])
         .expect_code(0);
     let restored = called.json();
-    assert!(
-        restored["notes"]
-            .to_string()
-            .contains("20 messages have expired"),
+    assert_eq!(
+        [&restored["messages"], &restored["expired"]],
+        [0, 20],
         "{version}: {restored}"
     );
     assert_eq!(

@@ -7,6 +7,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 
 use crate::support::context::{STREAM, TestContext, edit_json};
+use lifeboat_archive::internal::model::finding::Kind;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const UPSTREAM: &str = "UPSTREAM";
@@ -29,9 +30,12 @@ async fn round_trip(context: &TestContext) -> String {
     let _saved = context.call_backup(STREAM, &backup).expect_code(0);
     context.delete_stream(STREAM).await;
     let summary = context.restore(&backup, None).await;
-    assert_eq!(summary.missing, Vec::<String>::new());
+    assert_eq!(
+        summary.findings.texts(Kind::Incomplete),
+        Vec::<String>::new()
+    );
     assert_eq!(summary.missing_messages.total(), 0);
-    summary.notes.join("\n")
+    summary.findings.texts(Kind::Information).join("\n")
 }
 
 #[rstest]

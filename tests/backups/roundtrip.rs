@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Arc;
 
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
-use lifeboat_engine::backup::{BackupOptions, StreamBackup, back_up_stream};
-use lifeboat_engine::jetstream::{OutgoingMessage, SnapshotOptions, StreamState};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_engine::internal::backup::{BackupOptions, StreamBackup, back_up_stream};
+use lifeboat_engine::internal::jetstream::{OutgoingMessage, SnapshotOptions, StreamState};
 use rstest::rstest;
 use serde_json::json;
 

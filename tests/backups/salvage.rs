@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use async_nats::HeaderMap;
 use lifeboat_harness::{Cluster, StoreArea};
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -518,6 +519,34 @@ async fn a_message_that_a_deleted_one_may_have_evicted_is_counted() {
     let stream = copy_disk(&context, "disk").await;
     assert_eq!(salvage(&context, "disk --dry-run", 0)["messages"], 7);
     fs::remove_file(context.path(&stream).join("msgs/index.db")).unwrap();
-    let saved = salvage(&context, "disk --dry-run", 0);
+    let saved = salvage(&context, "disk --dry-run", 11);
     assert_eq!([&saved["messages"], &saved["possibly_revived"]], [8, 1]);
+}
+
+/// Without an index, only the header shows that the earlier messages are gone. Servers take its value in any case.
+#[rstest]
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_rollup_removes_earlier_messages(#[values("all", "ALL", "Sub")] scope: &str) {
+    let context = TestContext::start_version(1, "2.10.26").await;
+    let fields = json!({ "allow_rollup_hdrs": true });
+    context.create_stream(STREAM, 1, &fields).await;
+    context.publish_bulk(STREAM, 5, 10).await;
+    let earlier = copy_disk(&context, "disk").await;
+    let context = TestContext {
+        connection: context.connect().await,
+        ..context
+    };
+    let mut headers = HeaderMap::new();
+    headers.insert("Nats-Rollup", scope);
+    let subject = format!("{STREAM}.bulk");
+    context
+        .publish_acknowledged(&subject, Some(headers), "total".into())
+        .await;
+    let later = copy_disk(&context, "later").await;
+    for stream in [earlier, later] {
+        fs::remove_file(context.path(&stream).join("msgs/index.db")).unwrap();
+    }
+    let called = call(&context, "salvage disk later --dry-run --json");
+    assert_eq!(called.json()["streams"][0]["messages"], 1);
 }

@@ -75,9 +75,9 @@ async fn names_the_surviving_copies_that_are_harmed(
     let (backup, account) = (account.join(STREAM), account.to_str().unwrap());
     let _ = context.call(&["backup", "account", account]).expect_code(0);
     let replace = ["--if-exists", "replace"];
-    let code = if if_level.is_empty() { 0 } else { 12 };
+    let code = if if_level.is_empty() { 0 } else { 15 };
     let level = plan(&context, &backup, &replace, code);
-    expect(&texts(&level, "missing"), if_level);
+    expect(&texts(&level, "obstacles"), if_level);
 
     publish_and_copy(&context, 5, 15).await;
     // The copies' own messages hide the last one from the source.
@@ -90,9 +90,9 @@ async fn names_the_surviving_copies_that_are_harmed(
     }
 
     context.delete_stream(STREAM).await;
-    let restored = context.call_restore(&backup, &["--json"]).expect_code(12);
+    let refused = plan(&context, &backup, &[], 15);
     let mirror = "STANDBY is at sequence 15, but the restored stream ends at 10";
-    expect(&texts(&restored.json(), "missing"), &[mirror, if_ahead]);
+    expect(&texts(&refused, "obstacles"), &[mirror, if_ahead]);
 }
 
 #[tokio::test]
@@ -118,7 +118,8 @@ async fn a_repeated_restore_names_the_copies_of_a_skipped_stream_again() {
     let _ = context.call(&restore).expect_code(0);
 
     context.delete_stream(STREAM).await;
-    let _ = context.call(&restore).expect_code(12);
+    let allowed = [&restore[..], &["--allow", "harmed-copies"]].concat();
+    let _ = context.call(&allowed).expect_code(0);
     let repeated = context.call(&restore).expect_code(12).json().to_string();
     assert!(
         repeated.contains("STANDBY is ahead of its upstream"),

@@ -160,6 +160,25 @@ async fn a_later_release_tells_a_fix_from_a_regression(
     assert_eq!(judge(&sample, versions, &[]).await.regression, expected);
 }
 
+/// 2.11.0 refuses to purge a stream in memory (nats-server#6709).
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_request_that_only_the_new_version_rejects_is_a_regression() {
+    let saved = json!({
+        "sides": ["2.10.26", "2.11.0"],
+        "operations": [
+            { "do": "create_stream", "storage": "memory" },
+            { "do": "publish" },
+            { "do": "purge", "filter": ">" },
+        ],
+    });
+    let mut difference = judge(&saved.to_string(), ["2.10.26", "2.11.0"], &[]).await;
+    let reverted = Regression::RevertedIn(Version::new(2, 15, 1));
+    assert_eq!(difference.regression.take(), Some(reverted));
+    difference.find_wrong_side(None).await.unwrap();
+    assert_eq!(difference.regression, Some(Regression::RejectsRequest));
+}
+
 /// 2.11.1 loses the messages of a stream with `first_seq` when it restarts (nats-server#6753).
 #[tokio::test]
 #[ignore = "slow"]

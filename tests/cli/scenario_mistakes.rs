@@ -94,7 +94,7 @@ const MISTAKES: [Mistake; 15] = [
 ];
 
 fn errors_of(text: &str) -> Vec<String> {
-    let error = lifeboat::scenario::load("mine.toml".as_ref(), text).unwrap_err();
+    let error = lifeboat_drill::internal::scenario::load("mine.toml".as_ref(), text).unwrap_err();
     error.to_string().lines().map(str::to_owned).collect()
 }
 
@@ -176,7 +176,9 @@ fn no_typing_error_is_described_in_the_words_of_the_parser() {
     for offset in 0..SCENARIO.len() {
         for typed in ["", "\"", "“", "[", "}", ".", "\n", "-1"] {
             let text = [&SCENARIO[..offset], typed, &SCENARIO[offset + 1..]].concat();
-            if let Err(error) = lifeboat::scenario::load("mine.toml".as_ref(), &text) {
+            if let Err(error) =
+                lifeboat_drill::internal::scenario::load("mine.toml".as_ref(), &text)
+            {
                 rejected += 1;
                 assert!(
                     !jargon.iter().any(|word| error.message.contains(word)),

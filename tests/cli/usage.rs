@@ -1,6 +1,6 @@
 //! The command line without servers: help, lists, errors and exit codes.
 
-use crate::support::{Called, Lifeboat, root};
+use crate::support::{Called, Lifeboat};
 
 const SCENARIO: &str = include_str!("../../scenarios/core/r3-follower-replaced.toml");
 
@@ -78,13 +78,6 @@ fn a_script_is_described_without_the_prefix_that_hides_kubernetes() {
         .expect_code(0)
         .stdout;
     assert!(steps.contains(". run `./restore.sh`"), "{steps}");
-}
-
-#[test]
-fn generated_documentation_is_current() {
-    let root = root().to_str().unwrap();
-    let check = ["maintain", "docs", "--check", root];
-    let _current = Lifeboat::new().call(&check).expect_code(0);
 }
 
 #[test]

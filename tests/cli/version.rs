@@ -1,6 +1,6 @@
 //! The program, its backups and its results name the version and the commit.
 
-#[path = "../../build/commit.rs"]
+#[path = "../../build.rs"]
 mod commit;
 
 use std::fs;

@@ -45,10 +45,10 @@ async fn packed_and_dated_backups_are_not_called_damaged() {
 }
 
 #[rstest]
-#[case("--context", 2)]
-#[case("--creds", 14)]
-#[case("--tlsca", 14)]
-fn huge_login_files_meet_a_stated_limit(#[case] option: &str, #[case] code: i32) {
+#[case("--context")]
+#[case("--creds")]
+#[case("--tlsca")]
+fn huge_login_files_meet_a_stated_limit(#[case] option: &str) {
     let lifeboat = Lifeboat::new();
     let path = lifeboat.home.path().join("huge.json");
     File::create(&path).unwrap().set_len(3 << 30).unwrap();
@@ -59,7 +59,7 @@ fn huge_login_files_meet_a_stated_limit(#[case] option: &str, #[case] code: i32)
         option,
         path.to_str().unwrap(),
     ]);
-    let error = called.expect_code(code).stderr;
+    let error = called.expect_code(2).stderr;
     assert!(
         error.contains("huge.json: it is larger than 16 MiB"),
         "{error}"

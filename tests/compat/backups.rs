@@ -1,12 +1,13 @@
-//! Backups and configurations of earlier releases open in every command, and results have their old keys.
+//! Backups and configurations of earlier releases open in every command.
 //!
 //! Each release wrote its samples from two streams. `EVENTS` has two messages. `ORDERS` has six, of which the fifth
 //! is deleted, and the consumers `billing` at 3 and `cache`, with memory storage, at 2. Only `message` is from a
-//! server of 2.15. `keys.json` has the keys that release 1b3dcf3 printed, by command.
+//! server of 2.15.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use lifeboat_engine::internal::audit::ConfirmationFile;
 use rstest::rstest;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -130,11 +131,6 @@ async fn a_server_restores_the_samples(#[values(OLD, "5561f18")] release: &str) 
     assert_eq!(audit["streams"][1]["last_backup"]["messages"], 5, "{audit}");
     let test = samples.call("restore test account --json").expect_code(0);
     assert_eq!(test.json()["streams"][1]["consumers"], 2);
-    assert!(
-        test.stderr.contains(r#""came_back":true"#),
-        "{}",
-        test.stderr
-    );
 }
 
 #[rstest]
@@ -303,63 +299,6 @@ async fn files_of_a_newer_format_are_unsupported() {
     }
 }
 
-/// Old keys that the results for the samples do not have.
-const ABSENT_KEYS: [&str; 4] = [
-    // The releases contradict each other about the items of `streams` in `info`.
-    "/streams/*/*/",
-    // These are omitted if they are empty: a consumer beside the archive is not missing, and `convert` moves it
-    // into the archive.
-    "/record/streams/ORDERS/lacks",
-    "/manifest/lacks",
-    "/manifest/saved_consumers_sha256",
-];
-
-/// Whether a document has the key at a path. An empty list has every key.
-fn has_key(value: &Value, path: &[&str]) -> bool {
-    match (path, value) {
-        ([], _) => true,
-        (["*", rest @ ..], Value::Array(items)) => {
-            items.is_empty() || items.iter().any(|item| has_key(item, rest))
-        }
-        ([key, rest @ ..], _) => value.get(key).is_some_and(|inner| has_key(inner, rest)),
-    }
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn results_have_the_old_keys() {
-    let samples = Samples::of(OLD);
-    let context = TestContext::start_version(1, "2.15.1").await;
-    fs::create_dir_all(samples.path("out/store")).unwrap();
-    let commands = read_json(&samples.path("keys.json"));
-    let mut results = json!({});
-    for (command, keys) in commands.as_object().unwrap() {
-        let line = format!("{} --json", command.replace("{out}", "out"));
-        let offline = ["verify", "info", "convert", "extract"];
-        let called = if offline.iter().any(|name| command.starts_with(name)) {
-            samples.call(&line)
-        } else {
-            samples.call_with(&context, &line)
-        };
-        let result = called.expect_code(0).json();
-        let keys = keys.as_str().unwrap().split(' ');
-        let keys = keys.filter(|key| !ABSENT_KEYS.iter().any(|absent| key.starts_with(absent)));
-        for key in keys {
-            let path: Vec<_> = key.split('/').skip(1).collect();
-            assert!(has_key(&result, &path), "{command}: {key} in {result}");
-        }
-        results[command] = result;
-    }
-    let report = &results["verify block"];
-    assert_eq!(report["verdict"], "sound");
-    assert_eq!(
-        (&report["read"]["form"], &report["read"]["format"]),
-        (&json!("tar"), &json!("block"))
-    );
-    let manifest = &results["convert block {out}/converted --to message"]["manifest"];
-    assert_eq!(manifest["converted_from"]["form"], "tar");
-}
-
 #[test]
 fn version_3_of_the_manifest_names_the_account() {
     let samples = Samples::of("manifest-3");
@@ -384,4 +323,15 @@ fn version_4_of_the_manifest_marks_the_backup_of_a_drill() {
         let notes = samples.call("verify stream --json").expect_code(0).json()["notes"].to_string();
         assert_eq!(notes.contains("--allow-drill-backup"), is_marked, "{notes}");
     }
+}
+
+/// Each sample accepts the purge of the 20 jobs of a queue.
+#[rstest]
+fn accepted_losses_are_read(#[values(1, 2)] version: u8) {
+    let directory = root().join(format!("tests/compat/samples/confirmed-{version}"));
+    let stored = read_json(&ConfirmationFile::path(&directory));
+    let file = ConfirmationFile::read(&directory).unwrap();
+    assert_eq!(stored["version"], version);
+    assert_eq!(file.confirmed[0].stream(), "JOBS");
+    assert_eq!(json!(file.confirmed), stored["confirmed"]);
 }

@@ -1,6 +1,5 @@
-//! Scenarios, artifacts, matrices and track records of earlier releases open, and the output has their keys.
+//! Scenarios, artifacts, matrices and track records of earlier releases  open.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -81,32 +80,6 @@ fn expect_keys(earlier: &Value, current: &Value, varying: &[&str], path: &str) {
     }
 }
 
-/// Checks that each earlier series selects exactly one current series, with the same value unless it is a time.
-#[track_caller]
-fn expect_metrics(earlier: &str, current: &str) {
-    fn series(text: &str) -> impl Iterator<Item = (&str, BTreeSet<&str>, &str)> {
-        let lines = text.lines().filter(|line| !line.starts_with('#'));
-        lines.map(|line| {
-            let (name, rest) = line.split_once('{').unwrap();
-            let (labels, value) = rest.split_once("} ").unwrap();
-            // The server of the tests can be another one than that of the samples.
-            let labels = labels.split(',');
-            let labels = labels.filter(|label| !label.starts_with("server="));
-            (name, labels.collect(), value)
-        })
-    }
-    assert_ne!(series(earlier).count(), 0);
-    for (name, labels, value) in series(earlier) {
-        let selected = series(current).filter(|now| now.0 == name && labels.is_subset(&now.1));
-        let values: Vec<_> = selected.map(|now| now.2).collect();
-        assert_eq!(values.len(), 1, "{name} {labels:?}\n{current}");
-        assert!(
-            name.ends_with("_seconds") || values[0] == value,
-            "{name} {labels:?}\n{current}"
-        );
-    }
-}
-
 #[test]
 fn an_old_scenario_is_shown_in_current_words_with_one_note() {
     let lifeboat = Lifeboat::new();
@@ -120,6 +93,18 @@ fn an_old_scenario_is_shown_in_current_words_with_one_note() {
     assert_eq!(old.stderr.lines().count(), 1, "{}", old.stderr);
     assert!(old.stderr.contains("lifeboat drill show"), "{}", old.stderr);
     assert_eq!(current.stderr, "");
+}
+
+#[test]
+fn a_built_in_scenario_of_the_first_release_is_valid() {
+    let file = sample(FIRST, "scenarios/r3-restored-in-place.toml");
+    let called = Lifeboat::new().call(&["drill", "check", file.to_str().unwrap()]);
+    assert!(
+        called
+            .expect_code(0)
+            .stdout
+            .starts_with("r3-restored-in-place: ")
+    );
 }
 
 #[test]
@@ -196,25 +181,6 @@ fn errors_in_old_scenarios_point_at_the_file(
     );
 }
 
-#[test]
-fn drills_are_selected_and_listed_by_their_old_guarantee() {
-    let called = Lifeboat::new().call(&["drill", "list", "M12", "--json"]);
-    let called = called.expect_code(0);
-    assert_eq!(
-        called.stderr,
-        "note: `M12` is now `config-backup` and `config-restore`\n"
-    );
-    let drills = called.json();
-    for (name, guarantee) in [
-        ("config-saved-with-data", "config-backup"),
-        ("config-saved-without-data", "config-restore"),
-    ] {
-        let mut drills = drills.as_array().unwrap().iter();
-        let drill = drills.find(|drill| drill["name"] == name).unwrap();
-        assert_eq!([&drill["promise"], &drill["guarantee"]], ["M12", guarantee]);
-    }
-}
-
 #[rstest]
 #[case(FIRST, "lab-restored", "pass", "nightly")]
 #[case(FIRST, "lab-rolled-back", "fail", "lost-suffix")]
@@ -225,6 +191,8 @@ fn drills_are_selected_and_listed_by_their_old_guarantee() {
 #[case("result-3", "restarted", "inconclusive", "changed no stream")]
 #[case("result-4", "runbook", "fail", "user restore lacks the permission")]
 #[case("history-6", "confined", "inconclusive", "kept it from writing")]
+#[case("history-6", "destroyed", "pass", "Destroyed during the recovery")]
+#[case("history-7", "hard-link", "inconclusive", "creating a hard link")]
 #[case("result-4", "service", "fail", "1 never stored")]
 #[case("result-5", "crash", "fail", "acknowledged it before the work")]
 fn checkers_reach_the_stored_result_of_a_drill(
@@ -410,65 +378,27 @@ fn a_restore_test_is_reported_with_its_checks(
     }
 }
 
-#[test]
-fn a_restore_test_prints_the_keys_and_metrics_of_both_releases() {
-    let lifeboat = Lifeboat::new();
-    copy(&lifeboat, SECOND, "restore-test/nightly");
-    let arguments = "restore test nightly --max-age 1s --json --metrics test.prom";
-    let called = lifeboat.call(&arguments.split(' ').collect::<Vec<_>>());
-    let output = called.expect_code(10).json();
-    expect_valid("restore-test", &output);
-    let varying = "format backup server server_sha256 runtime began_at taken_at detail means explanation timing \
-                   recovery_seconds elapsed_seconds evidence artifacts";
-    for release in [FIRST, SECOND] {
-        let earlier = read_json(&sample(release, "restore-test/output.json"));
-        expect_keys(
-            &earlier,
-            &output,
-            &varying.split(' ').collect::<Vec<_>>(),
-            release,
-        );
-        let earlier = read(&sample(release, "restore-test/output.prom"));
-        let earlier = earlier.replace("/example/nightly", "nightly");
-        expect_metrics(&earlier, &read(&lifeboat.home.path().join("test.prom")));
-    }
-}
-
 /// The drill fails, so that the output has findings.
 #[test]
 #[ignore = "slow"]
-fn an_old_scenario_runs_and_prints_the_keys_and_metrics_of_both_releases() {
+fn an_old_scenario_runs() {
     let lifeboat = Lifeboat::new();
     copy(&lifeboat, FIRST, "scenarios/rolled-back.toml");
-    let arguments = "drill run rolled-back.toml --json --metrics run.prom --junit junit.xml";
+    let arguments = "drill run rolled-back.toml --json";
     let called = lifeboat.call(&arguments.split(' ').collect::<Vec<_>>());
     let called = called.expect_code(10);
     assert_eq!(called.stderr.matches("earlier release").count(), 1);
     let output = called.json();
     expect_valid("runs", &output);
-    let varying = "server server_sha256 runtime seed text recovery_seconds write_outage_seconds elapsed_seconds \
-                   evidence artifacts";
-    // The first sample is of a lab with the same steps. For `expected` and `kind`, the releases have different values.
-    for (release, others) in [(FIRST, "scenario promise expected kind"), (SECOND, "")] {
-        let varying: Vec<_> = varying.split(' ').chain(others.split(' ')).collect();
-        let earlier = read_json(&sample(release, "drill/output.json"));
-        expect_keys(&earlier, &output, &varying, release);
-    }
-    assert_eq!(output["runs"][0]["promise"], "M3");
-    let metrics = read(&lifeboat.home.path().join("run.prom"));
-    expect_metrics(&read(&sample(SECOND, "drill/output.prom")), &metrics);
-    let first = [
-        r#"lifeboat_drill_verdict{drill="rolled-back",promise="M3",verdict="held"} 0.0"#,
-        r#"lifeboat_drill_verdict{drill="rolled-back",promise="M3",verdict="broken"} 1.0"#,
-        r#"lifeboat_drill_as_expected{drill="rolled-back",promise="M3"} 0.0"#,
-        r#"lifeboat_drill_lost_messages{drill="rolled-back",promise="M3"} 2.0"#,
-    ];
-    expect_metrics(&first.join("\n"), &metrics);
-    assert!(read(&lifeboat.home.path().join("junit.xml")).contains("name=\"evidence\""));
+    let run = &output["runs"][0];
+    assert_eq!(
+        [&run["guarantee"], &run["findings"][0]["kind"]],
+        ["restore-r1", "lost-suffix"]
+    );
 }
 
 #[test]
-fn a_lab_starts_with_an_old_scenario_and_prints_old_keys() {
+fn a_lab_starts_with_an_old_scenario() {
     let lifeboat = Lifeboat::new();
     copy(&lifeboat, FIRST, "scenarios/rolled-back.toml");
     let commands = [
@@ -488,24 +418,19 @@ fn a_lab_starts_with_an_old_scenario_and_prints_old_keys() {
     });
     let _started = (up.expect_code(0), next.expect_code(0));
     let status = status.expect_code(0).json();
-    assert_eq!(
-        status["evidence"].as_str(),
-        Some(status["artifacts"].as_str().unwrap())
-    );
-    assert_eq!(status["load"]["refused"], 0);
-    assert_eq!(status["steps"][0]["end"], "done");
+    assert_eq!(status["steps"][0]["result"], "done");
     assert!(status["planned"].to_string().contains("wait_replicas"));
     // The other steps of the scenario did not run.
     let run = &down.expect_code(11).json()["runs"][0];
     assert_eq!(
-        [&run["verdict"], &run["result"], &run["promise"]],
-        ["inconclusive", "inconclusive", "M3"]
+        [&run["result"], &run["guarantee"]],
+        ["inconclusive", "restore-r1"]
     );
 }
 
 #[rstest]
 #[ignore = "slow"]
-fn a_matrix_is_summarized_with_the_keys_of_both_releases(#[values(FIRST, SECOND)] release: &str) {
+fn an_old_matrix_is_summarized(#[values(FIRST, SECOND)] release: &str) {
     let lifeboat = Lifeboat::new();
     let matrix = copy(&lifeboat, release, "matrix");
     let merge = |options: &[&str]| {
@@ -528,17 +453,6 @@ fn a_matrix_is_summarized_with_the_keys_of_both_releases(#[values(FIRST, SECOND)
         &varying,
         release,
     );
-    let cell = &output["rows"][0]["cells"]["2.15.1"];
-    let first = json!({
-        "held": 0,
-        "broken": 1,
-        "expected": { "verdict": "held" },
-        "history": [{ "verdict": "broken", "broken_by": ["lost-tail"] }],
-        "lost": { "least": 2.0, "most": 2.0 },
-        "evidence": cell["artifacts"].as_str().unwrap(),
-    });
-    expect_keys(&first, cell, &[], release);
-    assert_eq!(output["rows"][0]["promise"], "lab");
 
     let merged = lifeboat.home.path().join("merged/matrix.json");
     assert_eq!(read_json(&merged), output);
@@ -570,7 +484,7 @@ fn a_track_record_is_reported_in_current_words(#[case] release: &str, #[case] te
 }
 
 #[test]
-fn runs_of_both_releases_are_merged_as_one_drill() {
+fn a_run_of_the_first_release_counts_as_another_version_of_its_drill() {
     let lifeboat = Lifeboat::new();
     let results = copy(&lifeboat, SECOND, "matrix").join("results.jsonl");
     replace_in(&results, "\"round\":1", "\"round\":2");
@@ -584,7 +498,7 @@ fn runs_of_both_releases_are_merged_as_one_drill() {
     ];
     let rows = &lifeboat.call(&merge).expect_code(10).json()["rows"];
     assert_eq!(rows.as_array().unwrap().len(), 1);
-    assert_eq!(rows[0]["cells"]["2.15.1"]["runs"], 2);
+    assert_eq!(rows[0]["cells"]["2.15.1"]["runs"], 1);
 }
 
 #[test]
@@ -592,9 +506,9 @@ fn an_old_track_record_keeps_its_runs_when_new_ones_are_added() {
     let lifeboat = Lifeboat::new();
     let record = copy(&lifeboat, FIRST, "record/track-record.json");
     // The five runs that passed become runs of the drill in the matrix.
-    let run = read_json(&sample(FIRST, "drill/lab-rolled-back/verdict.json"));
+    let run = read_json(&sample(SECOND, "matrix/results.jsonl"));
     let digest = read_json(&record)["rows"][1]["cells"]["2.15.1"]["drill_digest"].to_string();
-    replace_in(&record, &digest, &run["drill_digest"].to_string());
+    replace_in(&record, &digest, &run["scenario_digest"].to_string());
     replace_in(&record, "r3-restored-in-place", "lab-rolled-back");
     copy(&lifeboat, SECOND, "matrix");
     let merge = [
@@ -628,12 +542,12 @@ fn continue_matrix(lifeboat: &Lifeboat, file: &Path, arguments: &str) -> Called 
     )
 }
 
-/// The scenario is in current words, and the artifacts are gone, so only its content identifies the old run.
-#[rstest]
-fn a_resumed_matrix_does_not_repeat_stored_runs(#[values(FIRST, SECOND)] release: &str) {
+/// The artifacts are gone, so only the content of the scenario identifies the old run.
+#[test]
+fn a_resumed_matrix_does_not_repeat_stored_runs() {
     let lifeboat = Lifeboat::new();
     copy(&lifeboat, SECOND, "scenarios/lab-rolled-back.toml");
-    let matrix = copy(&lifeboat, release, "matrix");
+    let matrix = copy(&lifeboat, SECOND, "matrix");
     fs::remove_dir_all(matrix.join("runs")).unwrap();
     let arguments = "lab-rolled-back.toml --resume --json";
     let resumed =
@@ -646,15 +560,13 @@ fn a_resumed_matrix_does_not_repeat_stored_runs(#[values(FIRST, SECOND)] release
     assert_eq!(resumed.json()["rows"][0]["cells"]["2.15.1"]["failed"], 1);
 }
 
-#[rstest]
-#[case(FIRST, "r3-restored-in-place.toml")]
-#[case(SECOND, "lab-rolled-back.toml")]
-fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str) {
+#[test]
+fn recorded_runs_are_not_repeated() {
     let lifeboat = Lifeboat::new();
-    copy(&lifeboat, release, &format!("scenarios/{scenario}"));
-    let record = copy(&lifeboat, release, "record/track-record.json");
-    let arguments = format!("{scenario} --record track-record.json");
-    let status = continue_matrix(&lifeboat, &record, &arguments)
+    copy(&lifeboat, SECOND, "scenarios/lab-rolled-back.toml");
+    let record = copy(&lifeboat, SECOND, "record/track-record.json");
+    let arguments = "lab-rolled-back.toml --record track-record.json";
+    let status = continue_matrix(&lifeboat, &record, arguments)
         .expect_code(0)
         .stderr;
     assert!(status.contains("nothing to run"), "{status}");
@@ -665,7 +577,7 @@ fn recorded_runs_are_not_repeated(#[case] release: &str, #[case] scenario: &str)
 #[case::scenario_of_a_lab("newer.toml", "format = 6", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
-    "{\"format\":7,\"at_us\":1,\"event\":\"ready\"}\n",
+    "{\"format\":8,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
 #[case::result("result.json", "{\"format\":6}", "report .")]
@@ -691,7 +603,7 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let called = lifeboat.call(&command.split(' ').collect::<Vec<_>>());
     let error = called.expect_code(16).stderr;
     let format = match file {
-        "history.jsonl" => 7,
+        "history.jsonl" => 8,
         "restore-test.json" => 3,
         _ => 6,
     };

@@ -92,9 +92,9 @@ fn a_login_fails_as_in_production(#[case] script: &str, #[case] reason: &str) {
 }
 
 #[test]
-fn the_drills_own_user_is_mentioned() {
+fn the_drills_own_user_is_inconclusive() {
     expect_text(
-        &run_with_users("", "", "", "save; save --password production-secret", 0)["findings"],
+        &run_with_users("", "", "", "save; save --password production-secret", 11)["findings"],
         "permissions were not checked",
     );
     let context = "contexts.prod = { user = 'backup', inbox_prefix = '_MINE' }";
@@ -128,7 +128,13 @@ fn scripts_keep_their_options_for_tls(
     let script = "save
         save --user backup --tlsca /etc/prod/ca.pem --tlscert=c.pem --tlskey c.key --tlsfirst
         export NATS_CA=ca.pem NATS_CERT=c.pem NATS_KEY=c.key; save --user backup";
-    let run = run_with_users(tls, "cluster.explicit_tls = true", "", script, 0);
+    let run = run_with_users(
+        tls,
+        "cluster.explicit_tls = true",
+        ", user = 'backup'",
+        script,
+        0,
+    );
     expect_text(
         &run["findings"],
         "/etc/prod/ca.pem does not exist on this machine",
@@ -231,7 +237,7 @@ fn a_jwt_that_production_refuses_is_refused(
 #[case::no_users("max_payload: 1MB", "", 0)]
 #[case::users(USERS, "", 10)]
 #[case::fallback_of_the_handshake(
-    "tls { handshake_first: auto }",
+    "tls { handshake_first: '2s' }",
     r#"save --tlsfirst; exec 3<>/dev/tcp/127.0.0.1/${NATS_URL##*:}; read -t 5 -r line <&3; exit"#,
     0
 )]

@@ -11,6 +11,7 @@ const SCENARIO: &str = r#"
 name = "accounts"
 guarantee = "account-restore"
 about = "Two accounts lose their server."
+confine.write = ["."]
 cluster = { nodes = 1, account = "A", operator = true, encrypted = true }
 workload = { rate = 100 }
 expect = { lost = "after-backup", min_acknowledged = 10 }
@@ -71,4 +72,10 @@ fn catalog_restores_a_lost_system() {
 #[ignore = "slow"]
 fn catalog_removes_dead_members() {
     run_passing("system-dead-members");
+}
+
+#[test]
+#[ignore = "slow"]
+fn catalog_restores_into_another_account() {
+    run_passing("r3-restored-into-other-account");
 }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use lifeboat_engine::config_files::{SavedConfigs, read};
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_engine::internal::config_files::{SavedConfigs, read};
 use serde_json::{Value, json};
 
 fn read_text(name: &str, text: &str) -> Result<SavedConfigs, String> {
@@ -60,17 +61,15 @@ fn lists_define_the_same_as_single_files() {
             "",
         ),
         (format!("{orders}{audit}{consumers}"), "is not durable"),
-        (
-            format!("{}{}{billing}", page(&orders), page(&audit)),
-            "lists 1 of 2",
-        ),
+        (format!("{}{}{billing}", page(&orders), page(&audit)), ""),
+        (format!("{}{audit}{billing}", page(&orders)), "lists 1 of 2"),
     ] {
         let saved = read_text("all.json", &text).unwrap();
         let streams = saved.streams().map(|(name, _)| name.to_owned());
         let consumers = (saved.consumers()).map(|(stream, name, _)| format!("{stream}/{name}"));
         let names: Vec<_> = streams.chain(consumers).collect();
         assert_eq!(names, ["AUDIT", "ORDERS", "ORDERS/billing"], "{text}");
-        let notes = saved.notes.concat();
+        let notes: String = saved.findings.iter().map(ToString::to_string).collect();
         assert!(notes.contains(note), "{notes}");
         assert_eq!(notes.is_empty(), note.is_empty(), "{notes}");
     }
@@ -127,7 +126,8 @@ fn mistakes_in_yaml_get_advice_for_its_author() {
         "s.yaml",
         &format!("{right}---\n{}", right.replace("nats.io", "nats")),
     );
-    assert!(saved.unwrap().notes[0].contains("apiVersion `jetstream.nats/v1beta2`"));
+    let missing = saved.unwrap().findings.texts(Kind::Incomplete);
+    assert!(missing[0].contains("apiVersion `jetstream.nats/v1beta2`"));
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat::checker::{FindingKind, Rules, StreamRules, check};
-use lifeboat::history::{AccountFact, Event, TimedEvent, read_history};
-use lifeboat::model::TestResult;
+use lifeboat_check::checker::{FindingKind, Rules, StreamRules, check};
+use lifeboat_check::history::{AccountFact, Event, TimedEvent, read_history};
+use lifeboat_check::model::TestResult;
 use rstest::rstest;
 use serde_json::{Value, json};
 
@@ -59,7 +59,8 @@ struct Recording {
 impl Recording {
     fn of(artifacts: &Path) -> Self {
         let path = artifacts.join("scenario.toml");
-        let scenario = lifeboat::scenario::load(&path, &fs::read_to_string(&path).unwrap());
+        let scenario =
+            lifeboat_drill::internal::scenario::load(&path, &fs::read_to_string(&path).unwrap());
         let scenario = scenario.unwrap();
         let streams = scenario.setup.streams.into_iter().map(|stream| {
             let rules = StreamRules {
@@ -528,7 +529,7 @@ async fn purged_jobs_and_a_rewound_consumer_of_a_backup_fail_the_drill() {
         + "workload = { rate = 0 }\nexpect = { lost = 'nothing' }\n\
            stream = [{ name = 'JOBS', external_consumers = ['a'] }, { name = 'EVENTS', idle_consumers = ['a', 'idle'] }]";
     let scenario = lifeboat.scenario("own.toml", &format!("{text}\nstep = [{{ run = '1s' }}]"));
-    let drill = lifeboat::Drill::load(&scenario).unwrap();
+    let drill = lifeboat_drill::Drill::load(&scenario).unwrap();
     let drill = drill.artifacts(lifeboat.home.path()).start().await.unwrap();
     let access = drill.access();
     let login = async_nats::ConnectOptions::with_user_and_password(access.user, access.password);

@@ -194,11 +194,7 @@ fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
     append("seen", "");
     let scenario = directory.join("lost-cluster.toml");
     let text = fs::read_to_string(&scenario).unwrap();
-    fs::write(
-        scenario,
-        text.replace("confine = true", "confine.write = ['seen']"),
-    )
-    .unwrap();
+    fs::write(scenario, format!("confine.write = ['seen']\n{text}")).unwrap();
     let mut run = lifeboat.command(&["drill", "run", "d/lost-cluster.toml"]);
     run.env("KUBECONFIG", directory.join("production"))
         .env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
@@ -212,10 +208,9 @@ fn scripts_get_no_kubernetes_cluster_and_its_tools_are_named() {
         "own.toml",
         "name = 'own'\nguarantee = 'x'\nabout = 'x'\nstream = [{ name = 'A', subjects = ['a'] }]\nexpect = { lost = 'nothing' }\nstep = [{ exec = { command = 'true && helm upgrade nats .' } }]\n",
     );
-    assert!(check("d/own.toml").contains("add `confine = true`"));
     let warnings = check("d/own.toml");
     assert!(
-        warnings.contains("a command names `helm`, which reaches your own"),
+        warnings.contains("a command names `helm`, which this drill refuses"),
         "{warnings}"
     );
     for number in 0..70 {

@@ -16,6 +16,9 @@ const STREAMS: &str = "\
 [[stream]]\nname = 'JOBS'\nsubjects = ['jobs.>']\nconsumers = ['worker']\nconfig = { retention = 'workqueue' }\n\
 [[stream]]\nname = 'KV_settings'\nsubjects = ['$KV.settings.>']\nkeys = 10\nconfig = { max_msgs_per_subject = 1 }\n";
 
+/// Lets scripts write beside the scenario.
+const WRITABLE: &str = "confine.write = ['.']";
+
 fn scenario(top: &str, steps: &[&str]) -> String {
     let steps: Vec<_> = steps
         .iter()
@@ -61,7 +64,7 @@ fn the_address_of_a_script_is_that_of_a_running_node() {
         "publish = { stream = 'ORDERS', messages = 10 }",
     ];
     let lifeboat = Lifeboat::new();
-    let text = scenario("", &steps).replace("nodes = 1", "nodes = 3");
+    let text = scenario(WRITABLE, &steps).replace("nodes = 1", "nodes = 3");
     let path = write(&lifeboat, &text, &[]);
     let _passed = lifeboat
         .call(&["drill", "run", path.to_str().unwrap()])
@@ -142,7 +145,10 @@ fn has_exited(pid_file: &Path) -> bool {
 #[ignore = "slow"]
 async fn the_processes_of_a_command_end_at_its_limit() {
     let lifeboat = Lifeboat::new();
-    let text = scenario("", &["exec = { command = './hang.sh', within = '3s' }"]);
+    let text = scenario(
+        WRITABLE,
+        &["exec = { command = './hang.sh', within = '3s' }"],
+    );
     let path = write(&lifeboat, &text, &[("hang.sh", HANG)]);
     let run = run_of(
         lifeboat.call(&["drill", "run", path.to_str().unwrap(), "--json"]),
@@ -156,7 +162,10 @@ async fn the_processes_of_a_command_end_at_its_limit() {
 #[tokio::test]
 async fn the_processes_of_a_command_end_when_the_drill_is_killed() {
     let lifeboat = Lifeboat::new();
-    let text = scenario("", &["exec = { command = './hang.sh', within = '5m' }"]);
+    let text = scenario(
+        WRITABLE,
+        &["exec = { command = './hang.sh', within = '5m' }"],
+    );
     let path = write(&lifeboat, &text, &[("hang.sh", HANG)]);
     let mut command = lifeboat.command(&["drill", "run", path.to_str().unwrap()]);
     let mut drill = command
@@ -175,7 +184,7 @@ async fn the_processes_of_a_command_end_when_the_drill_is_killed() {
 #[test]
 fn checks_and_reports_run_no_command_and_labs_record_them() {
     let lifeboat = Lifeboat::new();
-    let text = scenario("", &["exec = { command = 'echo ran >>marker' }"]);
+    let text = scenario(WRITABLE, &["exec = { command = 'echo ran >>marker' }"]);
     let path = write(&lifeboat, &text, &[]);
     let (marker, file) = (path.with_file_name("marker"), path.to_str().unwrap());
     let listed = lifeboat

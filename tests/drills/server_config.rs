@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::Path;
 
-use lifeboat::RestoreTest;
+use lifeboat_drill::RestoreTest;
 use lifeboat_harness::Cluster;
 use serde_json::{Value, json};
 

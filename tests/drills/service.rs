@@ -129,6 +129,7 @@ fn no_fault_is_tried_before_the_service_works(
 #[case::no_payload(&["--send", "orders.new"], "SUBJECT=PAYLOAD")]
 #[case::no_id(&["--send", "orders.new={}"], "a place for the ID")]
 #[case::wildcard(&["--send", "orders.*={id}"], "without spaces or wildcards")]
+#[case::repeated(&["--send", ORDER, "--dependency", "DB=127.0.0.1:1", "--dependency", "DB=127.0.0.1:2"], "names DB twice")]
 #[case::url(&["--send", ORDER, "--dependency", "DB=postgres://localhost:5432"], "HOST:PORT")]
 #[case::fault(&["--send", ORDER, "--fault", "crush"], "crash")]
 #[case::definitions(&["--send", ORDER, "--definitions", "missing.json"], "missing.json")]

@@ -20,7 +20,7 @@ fn with_drills() -> Lifeboat {
         ("halted", "*", interrupt),
     ] {
         let text = format!(
-            "name = '{name}'\nabout = 'x'\nservers = '{servers}'\ncluster = {{ nodes = 1 }}\n\
+            "name = '{name}'\nabout = 'x'\nconfine = false\nservers = '{servers}'\ncluster = {{ nodes = 1 }}\n\
              stream = [{{ name = 'ORDERS', subjects = ['orders.>'] }}]\nexpect = {{ lost = 'nothing' }}\n\
              step = [{{ publish = {{ stream = 'ORDERS', messages = 100 }} }}, {step}]"
         );

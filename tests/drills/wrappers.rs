@@ -98,6 +98,7 @@ echo checked >>mistakes
 const SCENARIO: &str = r#"
 name = "ours"
 about = "Commands stay in the drill."
+confine = false
 contexts = { prod = "streams", dr = "recovery-streams" }
 cluster = { nodes = 1 }
 recovery_cluster = { nodes = 1 }

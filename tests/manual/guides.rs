@@ -244,7 +244,9 @@ fn repositories_guide_works() {
     user.start_production();
     user.follow_pages(&["backup/continuous"]);
     user.follow_command("lifeboat lab purge ORDERS --name production");
-    user.follow_command("lifeboat backup account --repo /backups/repo --metrics repo.prom");
+    user.follow_command(
+        "lifeboat backup account --repo /backups/repo --metrics repo.prom # exit code 10",
+    );
     user.expect_alert_metrics("repo.prom", "lifeboat_repository_");
     user.follow_pages(&["emergency/point-in-time", "backup/prune"]);
     assert_eq!(user.count_messages("ORDERS"), 300);
@@ -267,7 +269,7 @@ fn services_of_the_examples_have_valid_commands() {
     let command = unit
         .lines()
         .find_map(|line| line.strip_prefix("ExecStart="));
-    lifeboat::cli::Cli::try_parse_from(command.unwrap().split_whitespace()).unwrap();
+    lifeboat::internal::cli::Cli::try_parse_from(command.unwrap().split_whitespace()).unwrap();
     let example = read("examples/kubernetes-continuous-backup.yaml");
     let containers: Vec<_> = example.split("args:\n").skip(1).collect();
     assert_eq!(containers.len(), 2);
@@ -275,7 +277,8 @@ fn services_of_the_examples_have_valid_commands() {
         let arguments = container
             .lines()
             .map_while(|line| line.trim().strip_prefix("- "));
-        lifeboat::cli::Cli::try_parse_from(["lifeboat"].into_iter().chain(arguments)).unwrap();
+        lifeboat::internal::cli::Cli::try_parse_from(["lifeboat"].into_iter().chain(arguments))
+            .unwrap();
     }
 }
 
@@ -471,13 +474,11 @@ fn readme_and_salvage_guide_work() {
     for (role, node) in [("follower", "n1"), ("leader", "n2")] {
         let kill = format!("lifeboat lab kill '{role} of ORDERS' --as {role}-disk");
         user.follow_command(&format!("{kill} --name production"));
-        let copy = format!(
-            "cp -r \"$LIFEBOAT_STORE_DIR\" {}",
-            user.path(node).display()
-        );
+        let copy = "cp -r \"$LIFEBOAT_STORE_DIR\" \"$LIFEBOAT_WORK/disk\"";
         user.follow_command(&format!(
             "lifeboat lab exec '{copy}' --store {role}-disk --name production"
         ));
+        user.follow_command(&format!("mv lifeboat-runs/*production*/work/disk {node}"));
     }
     zero_a_page(&user.path("n1/jetstream/APP/streams/ORDERS/msgs"));
     // The page about salvages uses the backup of the README.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Parser as _;
 use clap::error::ErrorKind;
-use lifeboat::cli::Cli;
+use lifeboat::internal::cli::Cli;
 
 use crate::support::{Lifeboat, expect_valid, root};
 
@@ -154,15 +154,14 @@ fn links_between_documents_are_valid() {
         "ARCHITECTURE.md",
         "CHANGELOG.md",
         "CONTRIBUTING.md",
-        "UPGRADING.md",
-        "benches/README.md",
         "crates/archive/DESIGN.md",
         "crates/check/DESIGN.md",
         "crates/drill/DESIGN.md",
         "crates/engine/DESIGN.md",
         "crates/repository/DESIGN.md",
-        "fuzz/README.md",
         "tests/README.md",
+        "tests/benches/README.md",
+        "tests/fuzz/README.md",
         "tests/generated-tests.md",
         "tests/long-checks.md",
     ];
@@ -226,15 +225,6 @@ fn rust_examples_are_those_that_rustdoc_compiles() {
             "{page}"
         );
     }
-}
-
-#[test]
-fn generated_documentation_and_schemas_are_current() {
-    let lifeboat = Lifeboat::new();
-    let root = root().to_str().unwrap();
-    let _called = lifeboat
-        .call(&["maintain", "docs", "--check", root])
-        .expect_code(0);
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub(super) const MAGIC: &[u8] = b"NATSARC1";
 const IDENTIFIER: &[u8] = b"\xff\x06\0\0S2sTwO";
 
 /// Compresses the bytes with S2 and reads them as an archive.
-fn read_framed(bytes: &[u8]) -> lifeboat_archive::Result<ArchiveContent> {
+fn read_framed(bytes: &[u8]) -> lifeboat_archive::internal::Result<ArchiveContent> {
     let file = tempfile::NamedTempFile::new().unwrap();
     minlz::Writer::new(file.as_file()).write_all(bytes).unwrap();
     read_archive(file.path())

@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
-use lifeboat_archive::{Archive, DefectKind, Level};
+use lifeboat_archive::internal::{Archive, DefectKind, Level};
 use tar::{Builder, EntryType, Header};
 use tempfile::TempDir;
 

@@ -3,12 +3,12 @@
 
 use std::fs;
 
-use lifeboat::history::{
+use lifeboat::internal::html_report::HtmlReport;
+use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_check::history::{
     AckOutcome, Event, NodeObservation, NodeStatus, Observation, PublishOutcome,
     ReplicaObservation, StepResult, StreamObservation, TimedEvent,
 };
-use lifeboat::html_report::HtmlReport;
-use lifeboat_archive::model::{Digest, Fingerprint};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -5,9 +5,9 @@ use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
-use lifeboat::checker::{CheckReport, Rules, RunRecord, StreamRules, check};
-use lifeboat::history::{TimedEvent, read_history};
-use lifeboat::model::TestResult;
+use lifeboat_check::checker::{CheckReport, Rules, Run, StreamRules, check};
+use lifeboat_check::history::{TimedEvent, read_history};
+use lifeboat_check::model::TestResult;
 
 pub(super) fn files(pattern: &Path) -> Vec<PathBuf> {
     let paths = glob::glob(pattern.to_str().unwrap()).unwrap();
@@ -26,7 +26,8 @@ pub(super) fn events(scenario: &Path) -> Vec<TimedEvent> {
 }
 
 pub(super) fn rules(path: &Path) -> Rules {
-    let scenario = lifeboat::scenario::load(path, &fs::read_to_string(path).unwrap()).unwrap();
+    let scenario =
+        lifeboat_drill::internal::scenario::load(path, &fs::read_to_string(path).unwrap()).unwrap();
     let streams = scenario.setup.streams.into_iter().map(|stream| {
         let rules = StreamRules {
             replicas: stream.replicas,
@@ -88,12 +89,20 @@ fn compare_stored_runs(pattern: &Path) {
     let changed = files(&pattern.join("result.json"))
         .into_iter()
         .filter_map(|path| {
-            let record: RunRecord = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            let record: Run = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
             let events = read_history(&path.with_file_name("history.jsonl")).unwrap();
             let report = check(&rules(&path.with_file_name("scenario.toml")), &events);
             let (old, new) = (summary(&record.report), summary(&report));
-            let findings =
-                (report.findings.iter()).filter(|one| !record.report.findings.contains(one));
+            let stored: Vec<_> = record
+                .report
+                .findings
+                .iter()
+                .map(|finding| &finding.text)
+                .collect();
+            let findings = report
+                .findings
+                .iter()
+                .filter(|finding| !stored.contains(&&finding.text));
             let findings: Vec<_> = findings.map(|one| format!("\n    {}", one.text)).collect();
             (old != new).then(|| {
                 format!(

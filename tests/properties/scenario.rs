@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use lifeboat::scenario::load;
+use lifeboat_drill::internal::scenario::load;
 use lifeboat_harness::MAX_NODES;
 use proptest::collection::vec;
 use proptest::prelude::*;

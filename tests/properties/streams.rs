@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 
-use lifeboat_archive::model::{SequencePair, StoredMessage};
-use lifeboat_archive::{
+use lifeboat_archive::internal::model::{SequencePair, StoredMessage};
+use lifeboat_archive::internal::{
     Archive, ArchiveFormat, Consumer, ConsumerState, Level, Message, Pending, Scan, Severity,
     Stream, StreamMeta, StreamState, write_message_archive, write_tar,
 };

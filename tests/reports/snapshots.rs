@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use insta::assert_snapshot;
-use lifeboat::checker::RunRecord;
-use lifeboat::matrix::Table;
-use lifeboat::report;
+use lifeboat::internal::matrix::Table;
+use lifeboat::internal::report::{self, MatrixReport, RunsReport};
+use lifeboat_check::checker::Run;
 use rstest::rstest;
 use serde::de::DeserializeOwned;
 
@@ -22,23 +22,23 @@ fn read_json<T: DeserializeOwned>(path: &Path) -> T {
 }
 
 /// The path is relative, so that the reports are the same in every checkout.
-fn read_run(directory: PathBuf) -> RunRecord {
+fn read_run(directory: PathBuf) -> Run {
     let record = read_json(&directory.join("result.json"));
-    RunRecord {
+    Run {
         artifacts: directory,
         ..record
     }
 }
 
-fn recorded(name: &str) -> RunRecord {
+fn recorded(name: &str) -> Run {
     read_run(Path::new(RUNS).join(name))
 }
 
-fn reports_of(runs: &[RunRecord]) -> String {
+fn reports_of(runs: &[Run]) -> String {
     let reports = [
-        ("text", report::summary(runs)),
-        ("Markdown", report::runs_markdown(runs)),
-        ("JUnit", report::runs_as_junit(runs).unwrap()),
+        ("text", RunsReport::of(runs).text()),
+        ("Markdown", RunsReport::of(runs).markdown()),
+        ("JUnit", RunsReport::of(runs).junit().unwrap()),
     ];
     join(&reports)
 }
@@ -60,7 +60,7 @@ fn join(reports: &[(&str, String)]) -> String {
 fn drill_of_a_runbook(#[case] name: &str) {
     let runs = [recorded(name)];
     assert_snapshot!(name, reports_of(&runs));
-    assert!(report::summary(&runs).lines().count() <= MAX_LINES);
+    assert!(RunsReport::of(&runs).text().lines().count() <= MAX_LINES);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn drill_of_a_service() {
 #[test]
 fn metrics_of_drills() {
     let runs = ["passed", "wrong-user"].map(recorded);
-    let metrics = report::runs_as_metrics(&runs).unwrap();
+    let metrics = RunsReport::of(&runs).metrics().unwrap();
     // The series of a metric come in any order.
     let mut series: Vec<_> = metrics
         .lines()
@@ -93,8 +93,8 @@ fn matrix() {
     let runs = ["passed", "forgotten-stream", "too-short"].map(recorded);
     let table = Table::from_runs(runs.iter().map(|run| ("A runbook.", run)));
     assert_snapshot!(join(&[
-        ("text", report::matrix_text(&table, None)),
-        ("Markdown", report::matrix_markdown(&table, None)),
+        ("text", MatrixReport::of(&table).text()),
+        ("Markdown", MatrixReport::of(&table).markdown()),
     ]));
 }
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions};
-use lifeboat_engine::jetstream::Connection;
-use lifeboat_repository::{Recipients, Repository, Round, Writer};
+use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
+use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_repository::internal::{Recipients, Repository, Round, Writer};
 use rstest::rstest;
 use serde_json::json;
 
@@ -93,7 +93,7 @@ async fn other_streams_get_points_while_a_snapshot_is_held_back() {
         let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
         assert_eq!(round.point.added_messages, 1);
         assert!(
-            round.missing[0].contains("background"),
+            round.missing.first().unwrap().text.contains("background"),
             "{:?}",
             round.missing
         );
@@ -143,7 +143,10 @@ async fn a_part_waits_for_its_point_unless_it_is_outdated(
     });
     let part = uploaded.await.unwrap();
     context.publish("LARGE.x", "later").await;
-    context.run(&format!("backup stream {stream}"), 0);
+    context.run(
+        &format!("backup stream {stream}"),
+        if is_used { 12 } else { 0 },
+    );
     context.run("repo prune --keep 0s", 0);
     let round = follow_until_complete(&mut writer, connection).await;
     assert_eq!((round.incidents.len(), round.snapshots.len()), (0, 0));
@@ -176,7 +179,12 @@ async fn a_stream_that_needs_a_snapshot_in_every_round_still_gets_complete_point
     };
     let round = tokio::time::timeout(6 * TIMEOUT, rounds).await.unwrap();
     assert_eq!(round.point.added_messages, 102);
-    assert!(round.notes.concat().contains("a repository of its own"));
+    assert!(
+        round
+            .events
+            .iter()
+            .any(|event| event.text.contains("a repository of its own"))
+    );
 }
 
 fn divert_reads(sent: &mut [u8]) {
@@ -202,7 +210,7 @@ async fn reads_without_a_response_hold_up_no_other_stream() {
     let connection = context.connect_to(vec![link]).await;
     let round = writer.follow(&connection, Duration::ZERO).await.unwrap();
     assert_eq!(Vec::from_iter(round.point.changed_streams()), ["LIVE"]);
-    assert_eq!(round.missing.len(), 3);
+    assert_eq!(round.missing.iter().count(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -241,7 +249,7 @@ async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
         .await
         .unwrap();
     drop(writer);
-    context.run("backup stream SMALL", 0);
+    context.run("backup stream SMALL", 12);
     context.run("repo verify", 12);
     context.run("repo export out", 12);
     assert!(
@@ -251,7 +259,7 @@ async fn an_unsaved_stream_stays_missing_until_it_is_excluded_or_gone() {
             .contains("background")
     );
     context.delete_stream("LARGE").await;
-    let log = context.run("backup account --exclude UNWANTED", 0).stderr;
+    let log = context.run("backup account --exclude UNWANTED", 10).stderr;
     assert!(
         log.contains("LARGE was deleted before its first backup"),
         "{log}"

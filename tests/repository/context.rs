@@ -93,6 +93,12 @@ impl RepoContext {
         self.json("backup account", 0)
     }
 
+    /// Adds a point that finds a loss.
+    #[track_caller]
+    pub(super) fn add_point_after_loss(&self) -> Value {
+        self.json("backup account", 10)
+    }
+
     /// Starts a continuous backup. It appends to `writer.log`, and writes `writer.prom`.
     pub(super) fn follow(&self, interval: &str) -> Running {
         let log = File::options()

@@ -255,7 +255,7 @@ async fn a_writer_starts_again_after_damage() {
     fs::remove_file(&context.objects("data/T/*")[0]).unwrap();
     fs::write(&context.objects("points/*")[3], "{").unwrap();
     context.run("repo export out", 13);
-    let result = context.add_point();
+    let result = context.add_point_after_loss();
     assert_eq!(
         (&result["point"]["number"], &result["snapshots"]),
         (&json!(5), &json!(["T"])),
@@ -309,9 +309,9 @@ async fn a_part_of_an_interrupted_writer_is_never_used() {
 #[tokio::test]
 async fn a_later_format_is_neither_read_nor_changed() {
     let context = four_points().await;
-    let text = r#"{"version":5}"#;
+    let text = r#"{"version":6}"#;
     let digest = crate::support::context::sha256(text.as_bytes());
-    let text = format!(r#"{{"version":5,"sha256":"{digest}"}}"#);
+    let text = format!(r#"{{"version":6,"sha256":"{digest}"}}"#);
     fs::write(&context.objects("points/*")[3], text).unwrap();
     for line in [
         "backup account",

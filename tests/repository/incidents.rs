@@ -46,7 +46,7 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     if matches!(disaster, Disaster::Refilled | Disaster::RolledBack) {
         context.publish_bulk("S", 15, 30).await;
     }
-    let result = context.add_point();
+    let result = context.add_point_after_loss();
     assert_eq!(result["incidents"][0]["point_before"], 2, "{result}");
     assert!(
         result["warnings"][0]
@@ -116,7 +116,10 @@ async fn a_purge_is_undone_and_the_backups_continue() {
     context.publish_bulk("S", 5, 10).await;
     context.add_point();
     context.connection.purge_stream("S", 2).await.unwrap();
-    assert_eq!(context.add_point()["incidents"][0]["lost_messages"], 3);
+    assert_eq!(
+        context.add_point_after_loss()["incidents"][0]["lost_messages"],
+        3
+    );
     let dry_run = "restore stream S --at last-good --if-exists replace --dry-run";
     let plan = context.run(dry_run, 0).stderr;
     assert!(plan.contains("to undo: stream S has lost 3"), "{plan}");
@@ -165,6 +168,7 @@ async fn a_writer_follows_streams_through_restarts_and_a_wipe() {
     context.run(&format!("restore account --at {before}"), 0);
     assert_eq!(context.content("S").await, good);
 
+    context.wait_current().await;
     let id = rustix::process::Pid::from_child(&writer.0);
     rustix::process::kill_process(id, rustix::process::Signal::TERM).unwrap();
     assert_eq!(writer.0.wait().unwrap().code(), Some(0));
@@ -209,7 +213,7 @@ async fn an_unavailable_stream_keeps_its_state_and_stops_no_other() {
 }
 
 #[tokio::test]
-async fn a_small_loss_keeps_its_point_and_stops_no_restore() {
+async fn a_small_loss_keeps_its_point_and_stops_no_export() {
     let context = RepoContext::start(1).await;
     context
         .create_stream("S", 1, &json!({ "max_msgs": 10 }))
@@ -234,14 +238,14 @@ async fn a_small_loss_keeps_its_point_and_stops_no_restore() {
         .api("CONSUMER.DELETE.S.billing", &json!({}))
         .await
         .unwrap();
-    let incident = &context.add_point()["incidents"][0];
+    let incident = &context.add_point_after_loss()["incidents"][0];
     assert_eq!(
         [&incident["lost_messages"], &incident["lost_consumers"]],
         [&json!(1), &json!(["billing"])]
     );
     context.run("repo prune --keep 0s", 0);
     assert_eq!(context.numbers(), [3, 4]);
-    let warned = context.run("repo export newest", 0).stderr;
+    let warned = context.run("repo export newest", 12).stderr;
     assert!(
         warned.contains("has lost consumer billing and 1 message"),
         "{warned}"
@@ -257,7 +261,7 @@ async fn a_stream_and_an_erased_message_can_leave_the_repository() {
     }
     context.add_point();
     context.remove("S", 2).await;
-    context.add_point();
+    context.add_point_after_loss();
     context.run("repo prune --drop OLD", 15);
     context.run("repo prune --drop-history S", 2);
     context.run("backup stream S --full", 0);
@@ -325,7 +329,7 @@ async fn another_account_is_refused_until_it_is_adopted() {
         plan.contains("on a single server; the target is account"),
         "{plan}"
     );
-    other.run("backup account --adopt-account", 0);
+    other.run("backup account --adopt-account", 10);
     other.add_point();
     own.run("backup account", 15);
 }
@@ -350,7 +354,10 @@ async fn new_values_of_one_key_hide_no_purge_of_the_others() {
             .stdout
             .contains("lacks 10 messages")
     );
-    assert_eq!(context.add_point()["incidents"][0]["kind"], "emptied");
+    assert_eq!(
+        context.add_point_after_loss()["incidents"][0]["kind"],
+        "emptied"
+    );
     context.run("backup stream S --full", 0);
     context.run("repo prune --drop-history S", 15);
     context.run("repo prune --drop-history S --forget S", 0);
@@ -400,7 +407,10 @@ async fn a_purged_queue_is_an_incident_and_a_finished_one_is_not(
     context.api("STREAM.PURGE.S", &json!({})).await.unwrap();
     let audit = context.run("audit --fail-on warning", 10).stdout;
     assert!(audit.contains("lost 20 messages"), "{audit}");
-    assert_eq!(context.add_point()["incidents"][0]["lost_messages"], 20);
+    assert_eq!(
+        context.add_point_after_loss()["incidents"][0]["lost_messages"],
+        20
+    );
     context.run("repo prune --keep 0s", 0);
     context.run("restore stream S --at last-good --if-exists replace", 0);
     assert_eq!(context.content("S").await.messages.len(), 30);
@@ -433,7 +443,7 @@ async fn mirrors_go_back_with_their_upstream_and_sources_are_announced() {
         for (name, _) in &copies {
             context.wait_messages(name, messages).await;
         }
-        context.add_point();
+        context.run("backup account", if messages > 5 { 10 } else { 0 });
     }
     let streams = &context.json("repo export good --at last-good", 0)["point"]["streams"];
     let ends = ["S", "MIRROR", "SECOND", "ALL"].map(|name| &streams[name]["last_sequence"]);

@@ -59,7 +59,7 @@ async fn a_mirror_that_copies_a_replaced_upstream_again_is_saved_again(
         assert_eq!(context.numbers(), [1]);
     }
     assert_eq!(
-        context.json("backup stream M", 0)["incidents"][0]["kind"],
+        context.json("backup stream M", 10)["incidents"][0]["kind"],
         kind
     );
     context.delete_stream("M").await;
@@ -82,7 +82,7 @@ async fn a_message_that_returns_in_place_of_another_is_saved(#[case] added: u64)
         context.restore(&whole, None).await;
         context.remove("S", removed).await;
         context.publish_bulk("S", added * (removed - 2), 10).await;
-        context.add_point();
+        context.run("backup account", if removed > 2 { 10 } else { 0 });
     }
     let content = context.content("S").await.messages;
     context.delete_stream("S").await;
@@ -120,14 +120,14 @@ async fn counts_replace_a_long_list_of_gaps_only_until_a_restart(#[case] added: 
     node.start().await.unwrap();
     context.wait_messages("S", 7).await;
     context.remove("S", 2).await;
-    context.add_point();
+    context.add_point_after_loss();
     node.kill().await.unwrap();
     node.replace_store(&StoreArea::All, &disk).await.unwrap();
     node.start().await.unwrap();
     context.wait_messages("S", 7).await;
     context.remove("S", 3).await;
     context.publish_bulk("S", added, 10).await;
-    context.add_point();
+    context.add_point_after_loss();
     context.run("repo export out --at latest", 0);
     let exported = context.lifeboat.home.path().join("out/S/stream.tar.s2");
     let sequences = read_archive(&exported).unwrap().messages.into_keys();

@@ -203,7 +203,8 @@ async fn points_restore_their_moment_and_writers_delete_nothing() {
     // This needs an upload in several parts.
     context.create_stream("LARGE", 1, &json!({})).await;
     context.publish_bulk("LARGE", 20, 1_000_000).await;
-    context.add_point();
+    // The restores have replaced ORDERS.
+    context.add_point_after_loss();
     assert_eq!(s3.faults.deletions.load(Ordering::Relaxed), 0);
     let listed = context.numbers();
     s3.faults.denies_deletions.store(true, Ordering::Relaxed);

@@ -33,7 +33,10 @@ pub(super) async fn restore_each_point(context: &RepoContext, replicas: usize, o
             5 => context.connection.purge_stream(STREAM, 0).await.unwrap(),
             _ => {}
         }
-        let result = context.add_point();
+        let result = context.json(
+            "backup account",
+            if matches!(change, 2 | 5) { 10 } else { 0 },
+        );
         assert_eq!(result["point"]["added_messages"], added, "{result}");
         assert_eq!(result["snapshots"] == json!([]), change > 0, "{result}");
         let time = result["point"]["ended_at"].as_str().unwrap().to_owned();
@@ -148,7 +151,8 @@ async fn other_commands_use_a_repository() {
         listed["streams"]["größe"]["at"]
     );
 
-    context.run("repo export exported", 0);
+    context.run("repo export exported", 12);
+    context.add_point();
     assert_eq!(
         entries(&context.lifeboat.home.path().join("exported")).len(),
         2
@@ -194,7 +198,10 @@ async fn only_a_private_key_opens_an_encrypted_repository() {
     let mistaken = context.run(&format!("backup account --recipient {secret}"), 2);
     assert!(!mistaken.stderr.contains(&secret));
     context.json(
-        &format!("backup account --recipient {}", keys[0].to_public()),
+        &format!(
+            "backup account --allow no-streams --recipient {}",
+            keys[0].to_public()
+        ),
         0,
     );
     context.run(
@@ -368,5 +375,22 @@ fn the_fourth_format_opens() {
     call(&["repo", "verify"]);
     call(&["repo", "prune", "--forget", "S", "--dry-run"]);
     let exported = call(&["repo", "export", "out"]);
+    assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
+}
+
+/// A lowered limit has removed messages of S in point 2.
+#[test]
+fn the_fifth_format_opens() {
+    let lifeboat = crate::support::Lifeboat::new();
+    let sample = root().join("tests/compat/samples/repository-5");
+    let call = |words: &[&str]| {
+        let options = ["--json", "--repo", sample.to_str().unwrap()];
+        let called = lifeboat.call(&[words, &options].concat());
+        called.expect_code(0).json()
+    };
+    call(&["repo", "verify"]);
+    let listed = call(&["repo", "list"]);
+    assert_eq!(listed["incidents"][0]["follows_edit"], true);
+    let exported = call(&["repo", "export", "out", "--at", "last-good"]);
     assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
 }

@@ -13,7 +13,7 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 10] = [
+const CRATES: [&str; 11] = [
     "crates/archive",
     "crates/check",
     "crates/compare",
@@ -23,6 +23,7 @@ const CRATES: [&str; 10] = [
     "crates/kubernetes",
     "crates/repository",
     "crates/wait",
+    "xtask",
     ".",
 ];
 

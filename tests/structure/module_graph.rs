@@ -96,10 +96,17 @@ fn sibling_graph(used: &BTreeMap<ModulePath, Vec<ModulePath>>) -> Graph {
     for (module, paths) in used {
         let shared = |path: &[String]| module.iter().zip(path).take_while(|(a, b)| a == b).count();
         for path in paths {
-            // An ancestor may have imported the item from another module.
+            // An ancestor may have imported the item from another module, also through its list in `internal`.
             let (ancestor, rest) = path.split_at(shared(path));
-            let mut imports = used.get(ancestor).into_iter().flatten();
-            let import = imports.find(|import| import.last() == rest.first());
+            let name = rest
+                .first()
+                .filter(|name| *name != "*" && !used.contains_key(&path[..=ancestor.len()]));
+            let internal = [ancestor, &[String::from("internal")]].concat();
+            let mut imports = [ancestor, &internal]
+                .into_iter()
+                .filter_map(|list| used.get(list))
+                .flatten();
+            let import = imports.find(|import| name.is_some() && import.last() == name);
             for path in [Some(path), import].into_iter().flatten() {
                 let depth = shared(path);
                 if let (Some(from), Some(to)) = (module.get(..=depth), path.get(..=depth))

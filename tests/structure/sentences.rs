@@ -29,6 +29,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     "crates/engine/src/triage/unstarted.rs",
     "harness/src/config_check.rs",
     "harness/src/reload.rs",
+    "harness/src/server_config/wrong_type.rs",
     "harness/src/server_log.rs",
     "src/html_report/logs.rs",
     // Libraries, container engines and Kubernetes.
@@ -42,7 +43,6 @@ const FOREIGN_TEXTS: &[&str] = &[
     "crates/drill/src/scenario/parts.rs",
     "crates/drill/src/scenario/recorder.rs",
     "crates/drill/src/spec/node_selector.rs",
-    "src/cli/catalogue.rs",
     "src/explore/schedule.rs",
     "src/html_report/format.rs",
 ];

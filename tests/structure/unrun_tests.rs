@@ -19,7 +19,10 @@ const NEEDS: [&str; 8] = [
 
 fn test_files() -> impl Iterator<Item = PathBuf> {
     let directories = ["tests", "harness/tests", "crates/*/tests"].into_iter();
-    directories.flat_map(|directory| files(&format!("{directory}/**/*.rs")))
+    let programs = ["tests/benches", "tests/fuzz"].map(|directory| root().join(directory));
+    directories
+        .flat_map(|directory| files(&format!("{directory}/**/*.rs")))
+        .filter(move |path| !programs.iter().any(|program| path.starts_with(program)))
 }
 
 fn stem(path: &Path) -> &str {
@@ -75,6 +78,8 @@ fn every_need_of_a_module_is_known() {
 /// A case is a coroutine whose only parameter is `path`.
 #[test]
 fn every_python_case_is_listed() {
+    let mut lists: Vec<_> = files("tests/defaults/*.rs").collect();
+    lists.push(root().join("tests/systems.rs"));
     let mut count = 0;
     for path in files("tests/python/lifeboat_tests/systems/*.py") {
         let text = fs::read_to_string(&path).unwrap();
@@ -85,10 +90,10 @@ fn every_python_case_is_listed() {
                 && rest.starts_with(" -> None");
             if is_case {
                 count += 1;
-                let is_listed = has_line(&root().join("tests/systems.rs"), &format!("{name},"));
+                let is_listed = lists.iter().any(|list| has_line(list, &format!("{name},")));
                 assert!(
                     is_listed,
-                    "add {name} to the cases of `{}` in tests/systems.rs",
+                    "add {name} to the cases of `{}` in tests/systems.rs or tests/defaults/",
                     stem(&path)
                 );
             }

@@ -12,13 +12,13 @@ use async_nats::client::RequestErrorKind;
 use async_nats::{Client, ConnectOptions, HeaderMap};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_engine::internal::backup::{
     BackupOptions, BackupSummary, Overrides, RestoreOptions, RestoreSummary, back_up_stream,
     delete_stream, restore_stream,
 };
-use lifeboat_engine::jetstream::{
+use lifeboat_engine::internal::jetstream::{
     ConnectSettings, Connection, Login, RequestError, StreamState, read_messages,
 };
 use lifeboat_harness::{Cluster, ClusterBuilder, parse_version};
@@ -182,7 +182,7 @@ impl TestContext {
     }
 
     /// Publishes a message and returns its sequence from the acknowledgement.
-    async fn publish_acknowledged(
+    pub(crate) async fn publish_acknowledged(
         &self,
         subject: &str,
         headers: Option<HeaderMap>,

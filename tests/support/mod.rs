@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use age::secrecy::ExposeSecret as _;
-use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
-use lifeboat_archive::{Archive, Consumer, Level};
+use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
+use lifeboat_archive::internal::{Archive, Consumer, Level};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -133,7 +133,7 @@ pub(crate) struct ArchiveContent {
 }
 
 /// Reads an archive. Returns the first defect as an error.
-pub(crate) fn read_archive(path: &Path) -> lifeboat_archive::Result<ArchiveContent> {
+pub(crate) fn read_archive(path: &Path) -> lifeboat_archive::internal::Result<ArchiveContent> {
     let archive = Archive::open(path)?;
     let scan = archive.scan(Level::Content)?;
     scan.defects.check()?;
@@ -152,7 +152,7 @@ pub(crate) fn read_archive(path: &Path) -> lifeboat_archive::Result<ArchiveConte
 /// Checks that a document matches its schema and has no unknown fields.
 #[track_caller]
 pub(crate) fn expect_valid(name: &str, document: &Value) {
-    let schema = serde_json::to_value(lifeboat::report::schema(name).unwrap()).unwrap();
+    let schema = serde_json::to_value(lifeboat::internal::report::schema(name).unwrap()).unwrap();
     let validator = jsonschema::validator_for(&schema).unwrap();
     let errors: Vec<String> = validator
         .iter_errors(document)

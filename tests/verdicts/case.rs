@@ -53,6 +53,13 @@ impl Case {
         case
     }
 
+    /// Accepts that the restore destroys messages. The setup must have `expect` as dotted keys, before any table.
+    pub(super) fn may_destroy(mut self) -> Self {
+        self.scenario
+            .insert_str(0, "expect.max_destroyed = 'any'\n");
+        self
+    }
+
     pub(super) fn file(mut self, name: &'static str, content: &str) -> Self {
         let content = content.to_owned();
         self.files.push(File { name, content });

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use lifeboat::model::TestResult;
+use lifeboat_check::model::TestResult;
 use serde::Deserialize as _;
 
 use super::case::{Case, Driver};
@@ -60,7 +60,9 @@ fn write_case(lifeboat: &Lifeboat, case: &Case) -> PathBuf {
         write_executable(&directory.join(file.name), &file.content);
     }
     let scenario = directory.join("case.toml");
-    fs::write(&scenario, &case.scenario).unwrap();
+    // The scripts of the table keep their files beside the scenario.
+    let text = format!("confine.write = ['.']\n{}", case.scenario);
+    fs::write(&scenario, text).unwrap();
     scenario
 }
 

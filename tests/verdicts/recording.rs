@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
 use flate2::{Compression, GzBuilder};
-use lifeboat::checker::check_file;
-use lifeboat_drill::scenario::load_unfinished;
+use lifeboat_check::checker::check_file;
+use lifeboat_drill::internal::scenario::load_unfinished;
 use sha2::{Digest as _, Sha256};
 
 use super::case::Case;
@@ -56,20 +56,20 @@ impl Recording {
         fs::write(&file, &history).unwrap();
         // The scenario of a lab can expect a restore that none of its steps makes.
         let scenario = load_unfinished(Path::new("case.toml"), &case.scenario).unwrap();
-        let rules = lifeboat_drill::drill::rules(&scenario);
-        let (report, details) = check_file(&rules, file.path()).unwrap();
-        let recovery = details.recovery.unwrap();
+        let rules = lifeboat_drill::internal::drill::rules(&scenario);
+        let checked = check_file(&rules, file.path()).unwrap();
+        let (report, recovery) = (checked.report, checked.recovery);
         Run {
             result: report.result,
             findings: report.findings,
-            coverage: details.coverage,
+            coverage: checked.coverage,
             acknowledged: report.metrics.acknowledged,
             lost: report.metrics.lost,
             altered: report.metrics.altered,
             foreign_messages: recovery.foreign_messages,
             recovery_seconds: report.metrics.recovery_seconds,
             recovery_point_seconds: recovery.recovery_point_seconds,
-            apps: details.apps,
+            apps: checked.apps,
             history,
         }
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::RangeBounds;
 
-use lifeboat::checker::{AppMetrics, Coverage, Finding};
-use lifeboat::model::TestResult;
+use lifeboat_check::checker::{AppMetrics, Coverage, Finding};
+use lifeboat_check::model::TestResult;
 use serde::Deserialize;
 use serde_json::Value;
 

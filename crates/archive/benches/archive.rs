@@ -16,10 +16,10 @@ use std::process::Command;
 use std::time::Instant;
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::offline::{
     BackupFiles, ExtractOptions, RewriteOptions, SalvageOptions, convert, extract, salvage, verify,
 };
-use lifeboat_archive::{Archive, ArchiveFormat, BackupLayout, Level};
+use lifeboat_archive::internal::{Archive, ArchiveFormat, BackupLayout, Level};
 use sha2::{Digest as _, Sha256};
 
 const STEPS: [&str; 8] = [

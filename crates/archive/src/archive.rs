@@ -203,7 +203,6 @@ impl Archive {
     ///
     /// Servers up to 2.12 save only the first block of a subject with one message. After removals, that can be the block of a
     /// removed message (nats-server#8254, #8285).
-    #[doc(hidden)]
     pub fn may_hide_subjects(&self) -> bool {
         self.may_hide_subjects.get() == Some(&true)
     }

@@ -84,7 +84,6 @@ impl Consumer {
     }
 
     /// Returns the first sequence that still needs a delivery.
-    #[doc(hidden)]
     pub fn next_sequence(&self) -> u64 {
         let first_pending = self.state.pending.keys().next().copied();
         first_pending
@@ -93,7 +92,6 @@ impl Consumer {
     }
 
     /// Returns those of the messages that it has not finished, also if they have used up their deliveries.
-    #[doc(hidden)]
     pub fn unfinished(&self, messages: &Sequences) -> Sequences {
         let state = &self.state;
         let mut undelivered = messages.clone();
@@ -171,7 +169,6 @@ impl Consumer {
     ///
     /// Suppose that messages 1 to 3 are pending, a purge removes 2, and a client acknowledges 3. Servers then store an ack
     /// floor of 3. They would skip message 1 after loading that state.
-    #[doc(hidden)]
     pub fn lower_ack_floor(&mut self) {
         let floor = &mut self.state.ack_floor;
         let mut pending = self.state.pending.range(1..);
@@ -184,7 +181,7 @@ impl Consumer {
     }
 
     /// Resets the consumer to the end of its stream.
-    pub fn reset_to_end(&mut self, last_sequence: u64) {
+    pub(crate) fn reset_to_end(&mut self, last_sequence: u64) {
         let state = &mut self.state;
         for position in [&mut state.delivered, &mut state.ack_floor] {
             position.stream = position.stream.min(last_sequence);

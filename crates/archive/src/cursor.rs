@@ -1,5 +1,7 @@
 //! Reads and writes the integers of the servers' file formats.
 
+use integer_encoding::{VarInt, VarIntWriter as _};
+
 /// A position in a slice. All reads return `None` if the slice ends too early.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Cursor<'a> {
@@ -39,26 +41,18 @@ impl<'a> Cursor<'a> {
 
     /// Reads an unsigned varint, like Go's `binary.Uvarint`. Returns `None` also if it has more than 64 bits.
     pub(super) fn uvarint(&mut self) -> Option<u64> {
-        let mut value = 0;
-        for shift in (0..u64::BITS).step_by(7) {
-            let [byte] = self.array()?;
-            let bits = u64::from(byte & 0x7f);
-            if shift == 63 && bits > 1 {
-                break;
-            }
-            value |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
+        self.variable()
     }
 
     /// Reads a signed varint in zigzag encoding, like Go's `binary.Varint`.
     pub(super) fn varint(&mut self) -> Option<i64> {
-        let raw = self.uvarint()?;
-        let magnitude = (raw >> 1).cast_signed();
-        Some(if raw & 1 == 0 { magnitude } else { !magnitude })
+        self.variable()
+    }
+
+    fn variable<T: VarInt>(&mut self) -> Option<T> {
+        let (value, length) = T::decode_var(self.rest)?;
+        self.bytes(length)?;
+        Some(value)
     }
 
     /// Whether the slice was read to its end.
@@ -73,17 +67,14 @@ impl<'a> Cursor<'a> {
 }
 
 /// Appends an unsigned integer (`binary.PutUvarint`).
-pub(super) fn put_uvarint(into: &mut Vec<u8>, mut value: u64) {
-    while value > 0x7f {
-        into.push(u8::try_from(value & 0x7f).unwrap_or_default() | 0x80);
-        value >>= 7;
-    }
-    into.push(u8::try_from(value).unwrap_or_default());
+pub(super) fn put_uvarint(into: &mut Vec<u8>, value: u64) {
+    // Writing to a vector can't fail.
+    let _length = into.write_varint(value);
 }
 
 /// Appends a signed integer in zigzag encoding (`binary.PutVarint`).
 pub(super) fn put_varint(into: &mut Vec<u8>, value: i64) {
-    put_uvarint(into, ((value << 1) ^ (value >> 63)).cast_unsigned());
+    let _length = into.write_varint(value);
 }
 
 #[cfg(test)]

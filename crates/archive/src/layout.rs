@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 /// Configuration and state of the stream, as the server sent them: `{"config":…,"state":…}`.
-pub const METADATA_FILE: &str = "backup.json";
+pub(crate) const METADATA_FILE: &str = "backup.json";
 /// The manifest. It is written last, and the `nats` CLI ignores it.
 pub const MANIFEST_FILE: &str = "lifeboat.json";
 /// Consumers that the archive does not contain, or not with their full state.
-pub const CONSUMERS_FILE: &str = "lifeboat-consumers.json";
+pub(crate) const CONSUMERS_FILE: &str = "lifeboat-consumers.json";
 /// The manifest of an account's backup. It is stored in the directory of one stream, because the `nats` CLI
 /// rejects account backups that contain anything but streams.
-pub const ACCOUNT_FILE: &str = "lifeboat-account.json";
+pub(crate) const ACCOUNT_FILE: &str = "lifeboat-account.json";
 /// The record of a backup of all accounts.
 pub(crate) const SYSTEM_FILE: &str = "lifeboat-system.json";
 

@@ -44,7 +44,7 @@ impl<'a> Message<'a> {
     /// Returns the headers without the identity of the upstream that the message was sourced from. Servers add it
     /// from 2.15 on. A restore changes the identity of the upstream, and servers then copy all messages from it
     /// again (`setupSourceConsumer` in `stream.go`).
-    pub fn portable_headers(&self) -> [&'a [u8]; 2] {
+    pub(crate) fn portable_headers(&self) -> [&'a [u8]; 2] {
         match self.upstream_identity() {
             Some(identity) => [
                 &self.headers[..identity.start],
@@ -94,7 +94,6 @@ impl<'a> Message<'a> {
         (RECORD_BYTES + self.subject.len() + headers + self.payload.len()) as u64
     }
 
-    #[doc(hidden)]
     pub fn envelope(&self) -> Envelope {
         Envelope::new(self.subject, self.headers, self.payload.len()).at(self.sequence)
     }

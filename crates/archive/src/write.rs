@@ -110,7 +110,6 @@ pub(crate) fn write_tar_with<W: Write + Send + 'static>(
 }
 
 /// Returns the block archive of a stream that has never had a message or a consumer.
-#[doc(hidden)]
 pub fn empty_tar(meta: &StreamMeta) -> Result<Vec<u8>> {
     write_framed_tar(Vec::new(), 0, &mut |sink| {
         BlockWriter::begin(sink, meta)?.finish_blocks(0, 0)
@@ -138,7 +137,7 @@ fn write_framed_tar<W: Write + Send + 'static>(
 ///
 /// # Errors
 /// See [`write_tar`].
-pub fn write_directory(
+pub(crate) fn write_directory(
     stream: Stream<'_>,
     directory: &Path,
     on_message: &mut dyn FnMut(&Message<'_>),
@@ -175,7 +174,7 @@ fn directory_sink(directory: &Path) -> impl FnMut(&str, &[u8]) -> Result<()> {
 ///
 /// # Errors
 /// Fails at the first damage of the tar itself, and if the source is not a block archive.
-pub fn copy_blocks(stream: Stream<'_>, directory: &Path) -> Result<()> {
+pub(crate) fn copy_blocks(stream: Stream<'_>, directory: &Path) -> Result<()> {
     let mut reader = stream.source.open_reader(Level::Checksums)?;
     let mut tar;
     let files: &mut dyn BlockFiles = match &mut reader {

@@ -1,7 +1,7 @@
 //! A repeated and shrunk mismatch, and the file in which it is saved.
 
-use lifeboat_archive::model::config::ConfigKind;
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::config::ConfigKind;
+use lifeboat_archive::internal::model::did_you_mean;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -46,6 +46,8 @@ pub enum Regression {
     ContradictsItself,
     /// This later release answers like the first side.
     RevertedIn(Version),
+    /// The second side rejects a request that changes messages or their deliveries on the first side.
+    RejectsRequest,
 }
 
 /// The evidence that a difference is a fix.

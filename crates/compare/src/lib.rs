@@ -8,7 +8,6 @@
 //!                ▲                                                                               │
 //!                └──────────────────────── pattern: avoid it from now on ◀───────────────────────┘
 //! ```
-#![doc(hidden)]
 
 mod answer;
 mod client;

@@ -85,6 +85,11 @@ impl Kind {
         )
     }
 
+    /// Whether it stores, removes or acknowledges messages.
+    pub(crate) fn changes_messages(self) -> bool {
+        self.publishes() || matches!(self, Self::Purge | Self::DeleteMessage | Self::Ack)
+    }
+
     pub(crate) fn creates_copy(self) -> bool {
         matches!(self, Self::CreateMirror | Self::CreateSource)
     }

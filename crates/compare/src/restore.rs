@@ -3,18 +3,19 @@
 use std::future::pending;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::offline::{
     AccountFiles, RewriteOptions, SalvageOptions, convert_account, salvage,
 };
-use lifeboat_engine::backup::{
+use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, MESSAGE_ARCHIVES_SINCE, RestoreOptions,
     back_up_account, plan_account, restore_account,
 };
-use lifeboat_engine::jetstream::{ConnectSettings, Connection, Login};
+use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, StoreArea};
-use lifeboat_repository::{ExportOptions, Point, Recipients, Repository, Writer};
+use lifeboat_repository::internal::{ExportOptions, Point, Recipients, Repository, Writer};
 use lifeboat_wait::spawn_blocking;
 use tempfile::TempDir;
 
@@ -93,13 +94,16 @@ impl<'a> Backups<'a> {
             .values()
             .chain(summary.failed.values())
             .map(ToString::to_string);
-        let gaps = summary
-            .restored
-            .into_values()
-            .flat_map(|stream| [stream.missing, stream.misplaced_consumers].concat());
+        let gaps = summary.restored.into_values().flat_map(|stream| {
+            [
+                stream.findings.texts(Kind::Incomplete),
+                stream.misplaced_consumers,
+            ]
+            .concat()
+        });
         errors
             .chain(gaps)
-            .chain(summary.missing)
+            .chain(summary.findings.texts(Kind::Incomplete))
             .next()
             .map_or(Ok(()), |problem| Err(problem.into()))
     }

@@ -1,10 +1,11 @@
 //! Searches for differences with several workers, each of which has its own servers.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use crate::answer::Mismatch;
@@ -102,7 +103,7 @@ impl Search {
                     Ok(Some(outcome)) => outcome??,
                     Ok(None) => return Ok::<_, Error>(()),
                     Err(_) => {
-                        let comparison = &board.state().comparison;
+                        let comparison = &board.state.lock().comparison;
                         on_progress(comparison.tally, comparison.differences.len());
                     }
                 }
@@ -114,7 +115,7 @@ impl Search {
         };
         workers.shutdown().await;
 
-        let mut comparison = std::mem::take(&mut board.state().comparison);
+        let mut comparison = std::mem::take(&mut board.state.lock().comparison);
         comparison.stopped_by = match error {
             Some(error) if comparison.differences.is_empty() => return Err(error),
             error => error.map(|error| error.to_string()),
@@ -130,7 +131,7 @@ impl Worker {
         let pair = Pair::new(sides);
         let mut reasons = intended.reasons();
         reasons.extend(pair.has_restorer().then(|| LIKE_A_RESTART.to_owned()));
-        board.state().comparison.intended.extend(reasons);
+        board.state.lock().comparison.intended.extend(reasons);
 
         let is_interrupted = |side: &Side| side.conditions.interruption.is_some();
         Self {
@@ -163,7 +164,7 @@ impl Worker {
             match self.pair.compare(&sequence, Pace::Fast, is_wanted).await? {
                 Some(mismatch) => self.investigate(sequence, mismatch).await?,
                 None if self.pair.have_both_failed() => {
-                    self.board.state().comparison.tally.failed += 1;
+                    self.board.state.lock().comparison.tally.failed += 1;
                 }
                 None => {}
             }
@@ -187,7 +188,7 @@ impl Worker {
         }
 
         let answer = mismatch.answer.clone();
-        while !board.state().claimed.insert(answer.clone()) {
+        while !board.state.lock().claimed.insert(answer.clone()) {
             lifeboat_wait::pause_for(CLAIM_RETRY).await;
         }
         if board.is_new(&sequence, &mismatch) && !board.has_late_twin(&mismatch) {
@@ -199,23 +200,19 @@ impl Worker {
             };
             board.add(Box::pin(reduction.finish()).await?);
         }
-        board.state().claimed.remove(&answer);
+        board.state.lock().claimed.remove(&answer);
         Ok(())
     }
 }
 
 impl Board {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn patterns(&self) -> Arc<Vec<Pattern>> {
-        Arc::clone(&self.state().patterns)
+        Arc::clone(&self.state.lock().patterns)
     }
 
     /// Returns the random numbers of another sequence, unless the search is over.
     fn begin_sequence(&self) -> Option<Rng> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Comparison {
             tally, differences, ..
         } = &mut state.comparison;
@@ -237,7 +234,8 @@ impl Board {
     fn has_late_twin(&self, mismatch: &Mismatch) -> bool {
         Instant::now() > self.deadline
             && self
-                .state()
+                .state
+                .lock()
                 .comparison
                 .differences
                 .iter()
@@ -246,7 +244,7 @@ impl Board {
 
     /// `None` stands for a mismatch that did not repeat.
     fn add(&self, difference: Option<Difference>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let Some(difference) = difference else {
             state.comparison.tally.unrepeatable += 1;
             return;

@@ -27,9 +27,23 @@ impl Difference {
         Ok(releases.first().map(|release| release.version.clone()))
     }
 
-    /// Whether it loses, adds or changes messages, or takes a side down. Other errors and counters don't.
+    /// Whether it loses, adds or changes messages, takes a side down, or fails only on the second side. Other errors and
+    /// counters are not serious.
     pub fn is_serious(&self) -> bool {
-        self.mismatch.rank == Rank::Messages || self.mismatch.values.contains(&FAILED.into())
+        self.mismatch.rank == Rank::Messages
+            || self.mismatch.values.contains(&FAILED.into())
+            || self.is_new_error()
+    }
+
+    fn is_new_error(&self) -> bool {
+        self.mismatch.rank == Rank::Errors && self.mismatch.values[0].is_null()
+    }
+
+    /// A read also fails after a fix that removes a message. And releases tighten their checks of settings, which says
+    /// nothing about the settings that a team has.
+    fn rejects_change(&self) -> bool {
+        let operation = self.operations.get(self.mismatch.place);
+        self.is_new_error() && operation.is_some_and(|operation| operation.kind.changes_messages())
     }
 
     /// Looks for evidence that one side is wrong. Both sides have the same conditions.
@@ -49,6 +63,8 @@ impl Difference {
             && self.is_gone_in(later).await?
         {
             self.regression = Some(Regression::RevertedIn(later.version.clone()));
+        } else if self.rejects_change() {
+            self.regression = Some(Regression::RejectsRequest);
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ impl RunDirectory {
     }
 
     /// Uses an existing directory, which the caller keeps or deletes.
-    pub fn unowned(path: PathBuf) -> Self {
+    pub(crate) fn unowned(path: PathBuf) -> Self {
         Self {
             path,
             is_kept: true,

@@ -1,46 +1,35 @@
 //! Recovery drills for NATS JetStream, on real servers, in any Rust test.
 //!
 #![doc = include_str!("../README.md")]
-//!
-//! Items that this documentation does not show serve the command line of Lifeboat, and can change in any release.
 
 // From the top down to plain values.
 
-mod deprecated;
+#[warn(missing_docs)]
 mod embedded;
+#[doc(hidden)]
+pub mod internal;
 
-#[doc(hidden)]
-pub mod summary;
+mod summary;
 
-#[doc(hidden)]
-pub mod drill;
-#[doc(hidden)]
-pub mod restore_test;
+mod drill;
+mod restore_test;
 
-#[doc(hidden)]
-pub mod scenario;
+mod scenario;
 
-#[doc(hidden)]
-pub mod steps;
+mod steps;
 
-#[doc(hidden)]
-pub mod environment;
+mod environment;
 
 mod interception;
 mod probe;
-#[doc(hidden)]
-pub mod spec;
+mod spec;
 mod traffic;
 
-#[doc(hidden)]
-pub mod access;
+mod access;
 
-#[doc(hidden)]
-pub mod artifacts;
-#[doc(hidden)]
-pub mod compat;
-#[doc(hidden)]
-pub mod model;
+mod artifacts;
+mod compat;
+mod model;
 
 use lifeboat_check::{checker, history};
 

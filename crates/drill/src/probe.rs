@@ -8,9 +8,9 @@ use lifeboat_wait::{Probe, TimedOut, until};
 use serde_json::{Map, Value};
 
 use crate::model::is_stream_full;
-use lifeboat_archive::model::{Digest, StoredMessage};
-use lifeboat_archive::offline::is_mirror;
-use lifeboat_engine::jetstream::{
+use lifeboat_archive::internal::model::{Digest, StoredMessage};
+use lifeboat_archive::internal::offline::is_mirror;
+use lifeboat_engine::internal::jetstream::{
     Acknowledgement, Connection, Delivery, OutgoingMessage, PullConsumer, RequestError,
 };
 

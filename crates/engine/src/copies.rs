@@ -4,11 +4,11 @@
 use serde_json::{Map, Value, json};
 
 use crate::jetstream::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
-use lifeboat_archive::Message;
-use lifeboat_archive::model::copy_configs;
-use lifeboat_archive::model::effects::exact_header;
-use lifeboat_archive::offline::is_mirror;
-pub(crate) use lifeboat_archive::offline::short_hash;
+use lifeboat_archive::internal::Message;
+use lifeboat_archive::internal::model::copy_configs;
+use lifeboat_archive::internal::model::effects::exact_header;
+use lifeboat_archive::internal::offline::is_mirror;
+pub(crate) use lifeboat_archive::internal::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";

@@ -1,7 +1,6 @@
 //! Installs a copy of a Helm release of NATS in a new namespace, and observes its pods.
 //!
-//! It calls `helm` and `kubectl`, which runbooks need anyway. This crate serves the command line of Lifeboat, and can change
-//! in any release.
+//! It calls `helm` and `kubectl`, which runbooks need anyway. This crate offers no stable API.
 
 // From the top down to plain values.
 

@@ -1,14 +1,13 @@
 //! Runs `helm` and `kubectl`, with a time limit, a bounded output, and no cluster but the chosen one.
 
 use std::ffi::{OsStr, OsString};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{env, io};
 
-use lifeboat_harness::observed::ProcessGroup;
+use lifeboat_harness::internal::ProcessGroup;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
@@ -58,13 +57,7 @@ pub fn find_tools() -> Result<()> {
 
 impl Tool {
     pub(crate) fn find(name: &'static str) -> Result<Self> {
-        let is_program = |file: &PathBuf| {
-            (file.metadata())
-                .is_ok_and(|one| one.is_file() && one.permissions().mode() & 0o111 != 0)
-        };
-        let path = env::var_os("PATH").unwrap_or_default();
-        let mut files = env::split_paths(&path).map(|directory| directory.join(name));
-        let program = files.find(is_program).ok_or(Error::MissingTool(name))?;
+        let program = which::which(name).map_err(|_| Error::MissingTool(name))?;
         Ok(Self::at(
             name,
             std::path::absolute(program).map_err(io_error(name))?,

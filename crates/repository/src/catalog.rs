@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 use crate::closure::{AcceptedLoss, Recovery};
 use crate::document::{self, POINTS, PRUNES};
@@ -16,9 +14,9 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use crate::store::Store;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::Confirmation;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::audit::Confirmation;
 
 /// The number of points that are tried until one is undamaged.
 pub(crate) const MAX_DAMAGED: usize = 64;
@@ -150,7 +148,6 @@ impl Pruned {
 
 /// Selects a point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Moment {
     /// The newest point, also after an incident.
     Latest,
@@ -160,40 +157,6 @@ pub enum Moment {
     Time(OffsetDateTime),
     /// The newest point, but each stream with an open incident as it was before that.
     LastGood,
-}
-
-impl FromStr for Moment {
-    type Err = String;
-
-    /// Parses `latest`, `last-good`, a number, a time in RFC 3339, or a duration such as `10m ago`.
-    fn from_str(text: &str) -> Result<Self, String> {
-        let text = text.trim();
-        let ago = || {
-            let duration =
-                humantime::parse_duration(text.strip_suffix("ago").unwrap_or(text).trim());
-            OffsetDateTime::now_utc().checked_sub(duration.ok()?.try_into().ok()?)
-        };
-        // People leave out the seconds.
-        let without_seconds = || {
-            let (minute, zone) = text.split_at_checked(16)?;
-            OffsetDateTime::parse(&format!("{minute}:00{zone}"), &Rfc3339).ok()
-        };
-        match &*text.to_ascii_lowercase() {
-            "latest" | "now" => return Ok(Self::Latest),
-            "last-good" => return Ok(Self::LastGood),
-            _ => {}
-        }
-        if let Ok(number) = text.parse() {
-            return Ok(Self::Point(number));
-        }
-        let time = OffsetDateTime::parse(text, &Rfc3339).ok();
-        time.or_else(without_seconds).or_else(ago).map(Self::Time).ok_or_else(|| {
-            String::from(
-                "expected a time with its zone, such as 2026-12-24T14:05:00Z or 2026-12-24T15:05+01:00; a duration, such \
-                 as 10m; the number of a point; `latest`; or `last-good`",
-            )
-        })
-    }
 }
 
 impl fmt::Display for Moment {
@@ -277,7 +240,6 @@ impl Catalog {
     }
 
     /// Returns the losses that users have accepted, and that the points do not show yet.
-    #[doc(hidden)]
     pub fn confirmations(&self) -> impl Iterator<Item = &Confirmation> {
         self.pruned.accepted.iter().map(|accepted| &accepted.loss)
     }
@@ -312,38 +274,5 @@ impl Catalog {
     pub async fn incidents(&self) -> Result<Vec<Incident>> {
         let newest = self.newest_undamaged().await?;
         Ok(newest.map_or_else(Vec::new, |newest| self.pruned.open_incidents(&newest)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use time::macros::datetime;
-
-    use super::*;
-
-    #[test]
-    fn times_need_a_zone() {
-        let time = Ok(Moment::Time(datetime!(2026-12-24 14:05 UTC)));
-        for text in [
-            "2026-12-24T14:05:00Z",
-            "2026-12-24 15:05:00+01:00",
-            "2026-12-24T14:05Z",
-        ] {
-            assert_eq!(text.parse(), time, "{text}");
-        }
-        assert_eq!("42".parse(), Ok(Moment::Point(42)));
-        assert!(
-            matches!("10m ago".parse(), Ok(Moment::Time(time)) if time < OffsetDateTime::now_utc())
-        );
-        for text in [
-            "",
-            "2026-12-24",
-            "2026-12-24 14:05",
-            "14:05",
-            "99999999years",
-            "ääääääääääääääää",
-        ] {
-            assert!(text.parse::<Moment>().is_err(), "{text}");
-        }
     }
 }

@@ -4,10 +4,11 @@
 //! unless the round has already taken over 20 seconds.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use object_store::ObjectStore;
+use parking_lot::Mutex;
 
 use crate::error::{RepositoryError, Result};
 use crate::location::{self, Tuning};
@@ -43,7 +44,7 @@ impl Clients {
             is_patient: is_patient || !location::is_bucket(&self.location),
             has_checksums: self.needs_checksums.load(Ordering::Relaxed),
         };
-        let mut opened = self.opened.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut opened = self.opened.lock();
         if let Some(client) = opened.get(&tuning) {
             return Ok(Arc::clone(client));
         }

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::incident::{Incident, IncidentKind};
-use lifeboat_engine::audit::{Confirmation, Extent, is_same_consumer};
+use lifeboat_engine::internal::audit::{Confirmation, Extent, is_same_consumer};
 
 /// A stream has again what an incident had taken.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,6 @@ impl Recovery {
 }
 
 /// What a user has accepted.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Acceptance {
@@ -46,6 +45,7 @@ impl Acceptance {
         let accepted = self.incidents.iter();
         let mut accepted = accepted.filter(|(stream, _)| *stream == incident.stream);
         accepted.try_fold(incident.clone(), |rest, (_, consumer)| match consumer {
+            Some(_) if rest.covers_later_losses => Some(rest),
             Some(name) => without_consumer(rest, name),
             None => None,
         })
@@ -55,7 +55,10 @@ impl Acceptance {
 impl AcceptedLoss {
     /// Returns what stays open of an incident. A larger loss than the accepted one stays whole.
     pub(crate) fn rest_of(&self, incident: Incident) -> Option<Incident> {
-        if incident.point_before != self.point || incident.stream != self.loss.stream() {
+        if incident.point_before != self.point
+            || incident.stream != self.loss.stream()
+            || incident.covers_later_losses
+        {
             return Some(incident);
         }
         let extent = match incident.kind {

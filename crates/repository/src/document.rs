@@ -8,13 +8,13 @@ use serde_json::{Map, Value};
 
 use crate::error::{RepositoryError, Result};
 use crate::store::Store;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::sha256;
 
 /// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
 /// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message. Version 4 added
-/// recoveries and accepted losses.
-const VERSION: u64 = 4;
+/// recoveries and accepted losses. Version 5 added the limits of streams, and incidents that cover later losses.
+const VERSION: u64 = 5;
 /// The most values in a document. Each needs over 100 bytes of memory.
 const MAX_VALUES: usize = 3_000_000;
 

@@ -13,9 +13,9 @@ use crate::keys::Identities;
 use crate::packed_part::BUFFER_BYTES;
 use crate::part::check_digest;
 use crate::store::{PARALLEL, Store, chunks_of};
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::offline::DigestWriter;
-use lifeboat_engine::backup::ChunkReader;
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::offline::DigestWriter;
+use lifeboat_engine::internal::backup::ChunkReader;
 
 /// Unpacks the last part into a new directory `newest`, and the archives of the others beside it. Returns the path of each
 /// part's archive.

@@ -12,7 +12,8 @@ use crate::point::Point;
 
 /// Returns the last point whose version is removed, for each stream to drop and each whose history is dropped.
 pub(crate) async fn decide_drops(
-    (catalog, newest): (&Catalog, &Point),
+    catalog: &Catalog,
+    newest: &Point,
     streams: &BTreeSet<String>,
     histories: &BTreeSet<String>,
 ) -> Result<BTreeMap<String, u64>> {

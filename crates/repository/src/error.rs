@@ -3,9 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use lifeboat_archive::ArchiveError;
-use lifeboat_archive::offline::OfflineError;
-use lifeboat_engine::backup::BackupError;
+use lifeboat_archive::internal::ArchiveError;
+use lifeboat_archive::internal::offline::OfflineError;
+use lifeboat_engine::internal::backup::BackupError;
 
 /// The result of an operation on a repository.
 pub type Result<T, E = RepositoryError> = std::result::Result<T, E>;
@@ -20,7 +20,7 @@ pub enum RepositoryError {
     /// A precondition is not met. Nothing was changed.
     #[error("{0}")]
     Refused(String),
-    /// The location has a [`SystemRepository`](crate::SystemRepository).
+    /// The location has a `SystemRepository`.
     #[error("{0} is the repository of a system; that of each account is in {0}/accounts/NAME")]
     OfSystem(String),
     /// The repository has the points of another account. Nothing was changed.

@@ -15,12 +15,14 @@ use crate::keys::Identities;
 use crate::point::{Point, StreamAtPoint, time_text};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use lifeboat_archive::model::{NameFilter, did_you_mean};
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::model::{NameFilter, did_you_mean};
+use lifeboat_archive::internal::offline::{
     AccountCounts, AccountRecord, BackupFiles, Manifest, OfflineError, Staging, StreamRecord,
     replace_messages,
 };
-use lifeboat_archive::{Archive, ArchiveError, Sequences};
+use lifeboat_archive::internal::{Archive, ArchiveError, Sequences};
 
 /// The number of streams that are exported at the same time. Only one of them has parts of more than [`SMALL_BYTES`].
 const PARALLEL_STREAMS: usize = 8;
@@ -53,8 +55,8 @@ pub struct Export {
     pub streams: BTreeMap<String, StreamAtPoint>,
     /// The streams that need a missing or damaged object.
     pub damaged: BTreeMap<String, RepositoryError>,
-    /// What the account had and the backup lacks, in sentences.
-    pub missing: Vec<String>,
+    /// What the account had and the backup lacks.
+    pub missing: Findings,
 }
 
 impl Repository {
@@ -109,7 +111,7 @@ impl Repository {
             let live = version.stream.live();
             let messages = concatenate(parts.iter().zip(&archives), live, &version.part)?;
             let head = BackupFiles::open(&newest)?;
-            let written = replace_messages(&head, (&messages, live), described.at, &target);
+            let written = replace_messages(&head, &messages, live, described.at, &target);
             let manifest = written.map_err(|mut error| {
                 if let OfflineError::Archive(ArchiveError::Io { what, .. }) = &mut error {
                     *what = format!("{what} of {}", target.display());
@@ -126,17 +128,7 @@ impl Repository {
     ///
     /// # Errors
     /// If no stream is selected or undamaged, or no key opens them. The target is not created then.
-    pub async fn export(
-        &self,
-        point: &Point,
-        names: &NameFilter,
-        target: &Path,
-        options: &ExportOptions,
-    ) -> Result<Export> {
-        self.export_boxed(point, names, target, options).await
-    }
-
-    fn export_boxed<'a>(
+    pub fn export<'a>(
         &'a self,
         point: &'a Point,
         names: &'a NameFilter,
@@ -187,12 +179,20 @@ impl Repository {
             {
                 return Err(error);
             }
+            let mut missing = findings_of(&record.missing(), &[]);
+            for finding in find_old_states(point, names) {
+                // A later restore of the backup reports the failure too. Which streams are selected is the user's choice.
+                if finding.topic == topics::OUTDATED_STREAM {
+                    record.unexplained.push(finding.text.clone());
+                }
+                missing.push(finding);
+            }
             record.write(staging.path())?;
             staging.commit(None)?;
             Ok(Export {
                 streams,
                 damaged,
-                missing: record.missing(),
+                missing,
             })
         })
     }
@@ -240,20 +240,38 @@ fn begin_record(point: &Point, names: &NameFilter) -> AccountRecord {
         .iter()
         .filter(|(stream, _)| names.matches(stream))
     {
-        match (unconfirmed.last_read_at, unconfirmed.failure.clone()) {
-            (_, None) => {}
-            (None, Some(reason)) => drop(
-                record
-                    .streams
-                    .insert(stream.clone(), StreamRecord::Failed { reason }),
-            ),
-            (Some(time), Some(reason)) => record.unexplained.push(format!(
-                "stream {stream} is from {}, and lacks what it has received since: {reason}",
-                time_text(time)
-            )),
+        if let (None, Some(reason)) = (unconfirmed.last_read_at, unconfirmed.failure.clone()) {
+            let failed = StreamRecord::Failed { reason };
+            record.streams.insert(stream.clone(), failed);
         }
     }
     record
+}
+
+/// Describes the selected streams that a point has only in an earlier state.
+fn find_old_states(point: &Point, names: &NameFilter) -> Findings {
+    let mut findings = Findings::default();
+    for (stream, unconfirmed) in &point.unconfirmed {
+        let Some(time) = unconfirmed.last_read_at else {
+            continue;
+        };
+        if !names.matches(stream) || point.taken_back.contains(stream) {
+            continue;
+        }
+        let (topic, reason) = match &unconfirmed.failure {
+            Some(failure) => (topics::OUTDATED_STREAM, failure.as_str()),
+            None => (
+                topics::UNSELECTED_STREAM,
+                "later backups have not selected it",
+            ),
+        };
+        let text = format!(
+            "stream {stream} is from {}, and lacks what it has received since: {reason}",
+            time_text(time)
+        );
+        findings.push(Finding::new(topic, text).of_stream(stream));
+    }
+    findings
 }
 
 /// Returns the messages of all parts. `newest` is the name of the last one.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use time::serde::rfc3339;
 use time::{Duration, OffsetDateTime};
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// Each held point keeps the messages of all streams, so holds are few and they end.
 const MAX_HOLDS: usize = 8;
@@ -16,7 +16,6 @@ const EXTRA_TIME: Duration = Duration::WEEK;
 /// A stream has removed messages, and it is unknown whether ordinary work or a purge did that. A prune keeps the point before
 /// for a week longer than other points.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Hold {
     /// The stream.
     pub stream: String,

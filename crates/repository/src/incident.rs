@@ -10,11 +10,10 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// A stream has lost something. The point before is kept until the incident is closed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Incident {
     /// The stream.
     pub stream: String,
@@ -33,21 +32,26 @@ pub struct Incident {
     #[serde(default)]
     pub lost_messages: u64,
     /// The jobs that it has lost then, unless a consumer had received them that was deleted and created again.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(
+        default,
+        skip_serializing_if = "lifeboat_archive::internal::model::is_zero"
+    )]
     pub doubtful_messages: u64,
     /// The consumers that it has lost then. An encrypted repository has a digest of each name, after a `*`.
     #[serde(default)]
     pub lost_consumers: Vec<String>,
-}
-
-fn is_zero(number: &u64) -> bool {
-    *number == 0
+    /// Whether a new or far lower limit can have removed the messages.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_edit: bool,
+    /// Whether it stands for the later losses of its stream too, because that has too many open incidents. A prune then keeps all
+    /// points from the one before, until the user accepts the losses.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub covers_later_losses: bool,
 }
 
 /// What a stream has lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum IncidentKind {
     /// The account no longer has it.
     Deleted,
@@ -60,15 +64,17 @@ pub enum IncidentKind {
 }
 
 impl Incident {
-    /// Whether a restore of the stream needs the choice of a point.
+    /// Whether the stream has lost its history, or at least half of its messages.
     pub fn is_severe(&self) -> bool {
         self.kind != IncidentKind::Reduced
     }
 
     /// Whether it concerns more than consumers.
-    #[doc(hidden)]
     pub fn has_lost_messages(&self) -> bool {
-        self.is_severe() || self.lost_messages > 0 || self.doubtful_messages > 0
+        self.is_severe()
+            || self.covers_later_losses
+            || self.lost_messages > 0
+            || self.doubtful_messages > 0
     }
 
     /// Describes it. In the repository of a system, `account` is the location of its account, whose points have other numbers
@@ -87,20 +93,28 @@ impl Incident {
             None => format!("point {number} has it with {messages}"),
         };
         let noticed_at = self.noticed_at.format(&Rfc3339).unwrap_or_default();
+        let later = if self.covers_later_losses {
+            ", and its further losses are not listed"
+        } else {
+            ""
+        };
         format!(
-            "stream {} {what} before {noticed_at}; {remedy}",
+            "stream {} {what} before {noticed_at}{later}; {remedy}",
             self.stream
         )
     }
 
     /// Describes the messages that it has counted as lost, or as doubtful, if there are any.
-    #[doc(hidden)]
     pub fn describe_lost_messages(&self) -> Option<String> {
         match (self.lost_messages, self.doubtful_messages) {
             (0, 0) => None,
             (0, jobs) => Some(format!(
                 "{}, unless a consumer that was reset or created again since had received them (a purge or a full queue drops waiting jobs)",
                 count(jobs, "message")
+            )),
+            (lost, _) if self.follows_edit => Some(format!(
+                "{} to a purge or an edit of its limits",
+                count(lost, "message")
             )),
             (lost, _) => Some(format!(
                 "{} that its limits do not remove",

@@ -3,8 +3,10 @@
 //! A [`Writer`] adds restore points to a [`Repository`]. [`Repository::export`] turns a [`Point`] into an ordinary backup, which
 //! `lifeboat-engine` and the `nats` CLI restore.
 //!
-//! The modules build on each other: `store` reads and writes objects, `document` and `part` are the two kinds of objects,
-//! `point`, `catalog` and `timeline` interpret the documents, and `chain` and `download` find and read the parts of a stream. The others are operations.
+//! The API is what the README shows. Other methods of these types can change in any release.
+
+// `store` reads and writes objects, of which `document` and `part` are the two kinds. `point`, `catalog` and `timeline`
+// interpret the documents. `chain` and `download` find and read the parts of a stream. The others are operations.
 
 mod catalog;
 mod chain;
@@ -14,6 +16,7 @@ mod closure;
 mod document;
 mod download;
 mod dropping;
+mod encrypted_backup;
 mod error;
 mod export;
 mod hold;
@@ -32,21 +35,15 @@ mod timeline;
 mod verify;
 mod writer;
 
-pub use catalog::{Catalog, Moment};
 #[doc(hidden)]
-pub use closure::Acceptance;
-pub use error::{RepositoryError, Result};
-pub use export::{Export, ExportOptions};
-pub use hold::Hold;
-pub use incident::{Incident, IncidentKind};
-pub use keys::{Identities, Recipients};
-pub use location::is_bucket;
-pub use point::{Point, StreamAtPoint, Unconfirmed};
-pub use prune::{PruneOptions, PruneSummary};
+pub mod internal;
+
+pub use catalog::Catalog;
+pub use error::RepositoryError;
+pub use export::ExportOptions;
+pub use keys::Recipients;
+pub use point::Point;
 pub use repository::Repository;
-pub use scratch::Scratch;
-pub use system::{SystemExport, SystemPoint, SystemRepository, SystemRound, SystemWriter};
-pub use verify::{Damage, VerifyReport};
 pub use writer::{Round, Writer};
 
 /// Compiles the code in the README.

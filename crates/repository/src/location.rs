@@ -15,7 +15,7 @@ use object_store::{
 };
 
 use crate::error::{RepositoryError, Result, describe};
-use lifeboat_archive::model::decode_text;
+use lifeboat_archive::internal::model::decode_pem;
 
 /// The retries of a request that a later round can repeat: about two seconds of errors, and no timeout.
 const QUICK_RETRIES: (usize, Duration) = (6, Duration::from_secs(30));
@@ -152,10 +152,9 @@ fn configure_s3(bucket: &str, tuning: Tuning) -> Result<AmazonS3Builder, String>
 /// Returns the options that the environment sets. Like the tools of AWS, they trust only the certificates of this file.
 fn trusting(path: &Path) -> Result<ClientOptions, String> {
     let invalid = |reason: String| format!("AWS_CA_BUNDLE: {}: {reason}", path.display());
-    let content =
-        lifeboat_archive::files::read_settings(path).map_err(|error| invalid(error.to_string()))?;
-    let text =
-        decode_text(&content).unwrap_or_else(|_| String::from_utf8_lossy(&content).into_owned());
+    let content = lifeboat_archive::internal::files::read_settings(path)
+        .map_err(|error| invalid(error.to_string()))?;
+    let text = decode_pem(&content);
     let certificates = Certificate::from_pem_bundle(text.as_bytes()).unwrap_or_default();
     if certificates.is_empty() {
         return Err(invalid(String::from("expected certificates in PEM format")));

@@ -12,7 +12,7 @@ use crate::error::{RepositoryError, Result};
 use crate::keys::Recipients;
 use crate::location::directory_at;
 use crate::store::{CHUNK_BYTES, Store};
-use lifeboat_archive::offline::{DigestWriter, Staging, SyncingFile, sha256};
+use lifeboat_archive::internal::offline::{DigestWriter, Staging, SyncingFile, sha256};
 
 pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 /// The name of the file in an unfinished directory.
@@ -106,7 +106,11 @@ fn size_of_files(directory: &Path) -> io::Result<u64> {
         .sum()
 }
 
-fn write_part(backup: &Path, file: &mut dyn Write, recipients: &Recipients) -> io::Result<Content> {
+pub(crate) fn write_part(
+    backup: &Path,
+    file: &mut dyn Write,
+    recipients: &Recipients,
+) -> io::Result<Content> {
     let mut output = DigestWriter::new(BufWriter::with_capacity(BUFFER_BYTES, file));
     if recipients.is_empty() {
         write_tar(backup, &mut output)?;

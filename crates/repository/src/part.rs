@@ -2,14 +2,14 @@
 //! of its messages and its digest, so that one list finds all parts of a stream.
 
 use std::io::{self, Write as _};
-use std::path::Path;
 
 use crate::error::{RepositoryError, Result, run_blocking};
 use crate::keys::Recipients;
 use crate::packed_part::PackedPart;
 use crate::store::{Store, chunks_of};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::{DigestWriter, sha256};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::{DigestWriter, sha256};
+use lifeboat_engine::internal::backup::StreamChange;
 
 pub(crate) const DATA: &str = "data";
 
@@ -64,21 +64,23 @@ pub(crate) fn prefix_of(stream: &str, point: u64) -> String {
     format!("{}/{point:012}", directory_of(stream))
 }
 
-/// Uploads a backup with the `added` messages, and removes its directory. Returns the name and the size of the part.
+/// Uploads the backup of a change, and removes its directory. Returns the name and the size of the part.
 pub(crate) async fn upload(
     store: &Store,
-    (stream, point): (&str, u64),
-    (backup, added): (&Path, &Sequences),
+    stream: &str,
+    point: u64,
+    change: &StreamChange,
     recipients: &Recipients,
 ) -> Result<(String, u64)> {
     let packing = {
-        let backup = backup.to_owned();
+        let backup = change.directory.clone();
         let store = store.clone();
         let recipients = recipients.clone();
         move || PackedPart::pack(&backup, &store, &recipients)
     };
     let part = run_blocking(packing).await?;
     let digest = &part.content.sha256;
+    let added = &change.added;
     let (first, last) = (added.min().unwrap_or(0), added.max().unwrap_or(0));
     let extension = if recipients.is_empty() {
         "tar"

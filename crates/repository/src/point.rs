@@ -3,9 +3,10 @@
 //! A point covers the whole account. With a point for each stream, a kill could leave a consumer ahead of the results of its
 //! jobs. A point names the parts that it needs, by the numbers of their points or by reserved ones.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -18,9 +19,9 @@ use crate::hold::Hold;
 use crate::incident::Incident;
 use crate::part::PartId;
 use crate::store::Store;
-use lifeboat_archive::model::Origin;
-use lifeboat_archive::{Sequences, sequences_as_text};
-use lifeboat_engine::backup::Baseline;
+use lifeboat_archive::internal::model::Origin;
+use lifeboat_archive::internal::{Sequences, sequences_as_text};
+use lifeboat_engine::internal::backup::Baseline;
 
 /// A restore point of an account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -75,6 +76,9 @@ pub struct Point {
     /// The versions of its other streams, as far as their points were read.
     #[serde(skip)]
     pub(crate) inherited: Arc<Mutex<BTreeMap<(u64, String), Version>>>,
+    /// The streams that it has taken from earlier points, for which they were read.
+    #[serde(skip)]
+    pub(crate) taken_back: BTreeSet<String>,
 }
 
 /// A point whose time is before that of its predecessor.
@@ -88,7 +92,6 @@ pub(crate) struct ClockStep {
 
 /// Why a stream was not read for a point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Unconfirmed {
     /// The end of the last point for which it was read.
     #[serde(with = "rfc3339::option")]
@@ -122,7 +125,6 @@ pub(crate) struct Version {
 
 /// A stream in a point.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct StreamAtPoint {
     /// The moment that a restore gives it.
     #[serde(with = "rfc3339")]
@@ -175,6 +177,9 @@ impl Point {
             .ok_or_else(|| lacks_stream(earlier.number, stream))?;
         self.streams.insert(stream.to_owned(), *version);
         self.versions.remove(stream);
+        if !earlier.unconfirmed.contains_key(stream) {
+            self.taken_back.insert(stream.to_owned());
+        }
         let last_read_at = Some(earlier.time_of(stream));
         let failure = (earlier.unconfirmed.get(stream)).and_then(|one| one.failure.clone());
         (self.unconfirmed).insert(
@@ -202,7 +207,11 @@ impl Point {
         let point = document::read::<Self>(store, &name).await?;
         let point = point.ok_or_else(|| RepositoryError::missing(&name))?;
         // Names become paths.
-        if point.number != number || !point.streams().all(lifeboat_archive::is_valid_name) {
+        if point.number != number
+            || !point
+                .streams()
+                .all(lifeboat_archive::internal::is_valid_name)
+        {
             return Err(RepositoryError::damaged(
                 &name,
                 "has the content of another object",
@@ -218,17 +227,14 @@ impl Point {
         }
         let number = self.streams.get(stream).copied().unwrap_or(0);
         let key = (number, stream.to_owned());
-        let inherited = || {
-            self.inherited
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-        };
-        if !inherited().contains_key(&key) {
+        if !self.inherited.lock().contains_key(&key) {
             let versions = Self::read(store, number).await?.versions.into_iter();
             let own = versions.filter(|(name, _)| self.streams.get(name) == Some(&number));
-            inherited().extend(own.map(|(name, version)| ((number, name), version)));
+            self.inherited
+                .lock()
+                .extend(own.map(|(name, version)| ((number, name), version)));
         }
-        let version = inherited().get(&key).cloned();
+        let version = self.inherited.lock().get(&key).cloned();
         version.ok_or_else(|| lacks_stream(number, stream))
     }
 }

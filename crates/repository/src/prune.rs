@@ -23,8 +23,9 @@ use crate::part::{self, DATA, PartId, directory_of};
 use crate::point::Point;
 use crate::repository::Repository;
 use crate::store::PARALLEL;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::NameFilter;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 
 /// The number of objects that are deleted together.
 const BATCH: usize = 1000;
@@ -40,7 +41,6 @@ pub struct PruneOptions {
     /// Whether `forget` leaves the [`Hold`]s of these streams. Otherwise it releases them.
     pub keeps_holds: bool,
     /// What the user has accepted. Unlike `forget`, it releases no [`Hold`].
-    #[doc(hidden)]
     pub acceptance: Option<Acceptance>,
     /// The first point that stays listed, instead of a time.
     pub keep_from: Option<u64>,
@@ -56,7 +56,6 @@ pub struct PruneOptions {
 
 /// What a prune has removed, or would remove.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct PruneSummary {
     /// The points that are no longer listed.
     pub removed: Sequences,
@@ -66,6 +65,8 @@ pub struct PruneSummary {
     pub forgotten: Vec<Incident>,
     /// The incidents that are still open.
     pub incidents: Vec<Incident>,
+    /// The streams whose incidents have kept all later points.
+    pub findings: Findings,
     /// The holds that keep an old point.
     pub holds: Vec<Hold>,
     /// The dropped streams, each with the last point whose version of it is removed.
@@ -92,8 +93,12 @@ impl Repository {
             .choose(Some(Moment::Latest), &NameFilter::default())
             .await?;
         let (streams, histories) = (&options.drop_streams, &options.drop_histories);
-        let dropped = decide_drops((&catalog, &newest), streams, histories).await?;
-        let (pruned, forgotten) = decide((&catalog, &newest), &dropped, options).await?;
+        let dropped = decide_drops(&catalog, &newest, streams, histories).await?;
+        let Decision {
+            pruned,
+            forgotten,
+            findings,
+        } = decide(&catalog, &newest, &dropped, options).await?;
         let needed = self.find_needed(&pruned).await?;
         let kept = pruned.listed(newest.number);
         let mut summary = PruneSummary {
@@ -107,6 +112,7 @@ impl Repository {
                 .collect(),
             kept,
             forgotten,
+            findings,
             dropped,
             ..PruneSummary::default()
         };
@@ -214,12 +220,20 @@ impl Repository {
     }
 }
 
-/// Returns what stays listed, and the incidents that are closed.
+struct Decision {
+    /// What stays listed.
+    pruned: Pruned,
+    /// The incidents that are closed.
+    forgotten: Vec<Incident>,
+    findings: Findings,
+}
+
 async fn decide(
-    (catalog, newest): (&Catalog, &Point),
+    catalog: &Catalog,
+    newest: &Point,
     dropped: &BTreeMap<String, u64>,
     options: &PruneOptions,
-) -> Result<(Pruned, Vec<Incident>)> {
+) -> Result<Decision> {
     let earlier = &catalog.pruned;
     let mut first = earlier.first.max(1);
     if let Some(time) = options.keep_since {
@@ -243,14 +257,16 @@ async fn decide(
         .iter()
         .filter_map(|incident| acceptance.rest_of(incident))
         .collect();
+    let blocking = incidents
+        .iter()
+        .filter(|incident| incident.covers_later_losses && incident.point < first);
+    let findings = blocking.clone().map(describe_blocking).collect();
+    if let Some(number) = blocking.map(|incident| incident.point).min() {
+        first = number.max(earlier.first);
+    }
     let mut holds = earlier.open_holds(newest);
-    let is_released = |hold: &mut Hold| {
-        !options.keeps_holds
-            && options
-                .forget
-                .as_ref()
-                .is_some_and(|names| names.matches(&hold.stream))
-    };
+    let releasing = options.forget.as_ref().filter(|_| !options.keeps_holds);
+    let is_released = |hold: &mut Hold| releasing.is_some_and(|names| names.matches(&hold.stream));
     let released = holds.extract_if(.., is_released).count();
     let has_no_effect = forgotten.is_empty() && released == 0;
     if let Some(names) = options.forget.as_ref().filter(|_| has_no_effect) {
@@ -259,16 +275,17 @@ async fn decide(
     if holds.iter().any(|hold| hold.point_before < first) {
         holds = end_old_holds(holds, first, catalog.point(first).await?.ended_at);
     }
-    let mut kept: BTreeSet<u64> = incidents.iter().map(|one| one.point_before).collect();
-    kept.extend(
-        holds
-            .iter()
-            .map(|hold| hold.point_before)
-            .filter(|number| *number < first),
-    );
+    let mut kept: BTreeSet<u64> = incidents
+        .iter()
+        .map(|incident| incident.point_before)
+        .collect();
+    let held = holds.iter().map(|hold| hold.point_before);
+    kept.extend(held.filter(|number| *number < first));
     if options.keep_since.is_none() && options.keep_from.is_none() {
         kept.extend(&earlier.kept);
     }
+    let mut all_dropped = earlier.dropped.clone();
+    all_dropped.extend(dropped.clone());
     let pruned = Pruned {
         kept,
         number: earlier.number + 1,
@@ -277,14 +294,23 @@ async fn decide(
         incidents,
         holds,
         accepted: accepted_losses(earlier, newest.number, acceptance),
-        dropped: earlier
-            .dropped
-            .clone()
-            .into_iter()
-            .chain(dropped.clone())
-            .collect(),
+        dropped: all_dropped,
     };
-    Ok((pruned, forgotten))
+    Ok(Decision {
+        pruned,
+        forgotten,
+        findings,
+    })
+}
+
+fn describe_blocking(incident: &Incident) -> Finding {
+    let stream = &incident.stream;
+    let text = format!(
+        "stream {stream} has too many open incidents, so all points from {} on are kept; if the losses were intended, run \
+         `lifeboat accept {stream}`, and pass --allow-deletions to the backup",
+        incident.point_before
+    );
+    Finding::new(topics::PRUNE_BLOCKED, text).of_stream(stream)
 }
 
 /// A runbook can forget an incident that its restore has closed already.

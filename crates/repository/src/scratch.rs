@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::error::{RepositoryError, Result};
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::internal::offline::Staging;
 
 /// A temporary directory. It is removed when dropped, or by the next one if its process was killed.
 #[derive(Debug)]
@@ -21,7 +21,6 @@ impl Scratch {
     }
 
     /// Creates one for parts and exports that only this process reads: see [`Staging::create_transient`].
-    #[doc(hidden)]
     pub fn for_transient_backups(directory: &Path) -> Result<Self> {
         Self::restrict(Staging::create_transient(directory)?)
     }

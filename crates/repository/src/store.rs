@@ -160,7 +160,7 @@ impl Store {
         let (failed, key) = (self.begin("writing", name), Key::from(name));
         let size = CHUNK_BYTES.max(bytes.div_ceil(MAX_CHUNKS));
         if bytes <= size {
-            let content = read_chunk((&mut file, path), bytes).await?;
+            let content = read_chunk(&mut file, path, bytes).await?;
             return self
                 .objects()?
                 .put(&key, content.into())
@@ -176,7 +176,7 @@ impl Store {
             .await
             .map_err(failed)?;
         let sent = self
-            .send_chunks(name, &mut *upload, (&mut file, path), size)
+            .send_chunks(name, &mut *upload, &mut file, path, size)
             .await;
         if sent.is_err() {
             let _aborted = upload.abort().await;
@@ -188,19 +188,18 @@ impl Store {
         &self,
         name: &str,
         upload: &mut dyn MultipartUpload,
-        (file, path): (&mut tokio::fs::File, &Path),
+        file: &mut tokio::fs::File,
+        path: &Path,
         size: u64,
     ) -> Result<()> {
-        let mut chunk = read_chunk((file, path), size).await?;
+        let mut chunk = read_chunk(file, path, size).await?;
         loop {
             let failed = self.begin("writing", name);
             if chunk.is_empty() {
                 return upload.complete().await.map(drop).map_err(failed);
             }
-            let (sent, next) = tokio::join!(
-                upload.put_part(chunk.into()),
-                read_chunk((file, path), size)
-            );
+            let (sent, next) =
+                tokio::join!(upload.put_part(chunk.into()), read_chunk(file, path, size));
             sent.map_err(failed)?;
             chunk = next?;
         }
@@ -306,7 +305,7 @@ pub(crate) fn chunks_of(bytes: u64) -> impl Iterator<Item = Range<u64>> {
         .map(move |chunk| chunk * READ_BYTES..bytes.min((chunk + 1) * READ_BYTES))
 }
 
-async fn read_chunk((file, path): (&mut tokio::fs::File, &Path), size: u64) -> Result<Bytes> {
+async fn read_chunk(file: &mut tokio::fs::File, path: &Path, size: u64) -> Result<Bytes> {
     let mut chunk = Vec::with_capacity(usize::try_from(size).unwrap_or(0));
     let read = file.take(size).read_to_end(&mut chunk).await;
     read.map_err(RepositoryError::io("reading", path))?;

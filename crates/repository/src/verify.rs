@@ -10,11 +10,10 @@ use crate::part::{self, PartId};
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::Sequences;
+use lifeboat_archive::internal::Sequences;
 
 /// The result of verifying a repository.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct VerifyReport {
     /// The number of listed points.
     pub points: u64,
@@ -32,7 +31,6 @@ pub struct VerifyReport {
 
 /// A missing or damaged object.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Damage {
     /// What is wrong, such as `is missing`.
     pub reason: String,

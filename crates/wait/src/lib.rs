@@ -1,14 +1,13 @@
 //! Bounded waits: poll a condition until it holds or a deadline passes, and report what was seen last.
+//!
+//! This crate offers no stable API. Use `lifeboat_harness::wait`.
 
-mod deprecated;
 mod task;
 
 use std::fmt;
 use std::future::Future;
 use std::time::{Duration, Instant};
 
-pub use deprecated::FromTimedOut;
-#[doc(hidden)]
 pub use task::{Task, spawn_blocking, spawn_on};
 
 /// The result of one poll.

@@ -145,15 +145,9 @@ impl ServerRequest {
 
 /// Returns the first `nats-server` on `PATH` that has this version.
 fn find_on_path(wanted: &Version) -> Option<ServerBinary> {
-    let paths = std::env::var_os("PATH")?;
-    std::env::split_paths(&paths)
-        .map(|directory| directory.join("nats-server"))
-        .filter(|path| path.is_file())
-        .find_map(|path| {
-            identify(&path, ServerSource::Path)
-                .ok()
-                .filter(|binary| binary.version == *wanted)
-        })
+    let paths = which::which_all("nats-server").ok()?;
+    let mut binaries = paths.filter_map(|path| identify(&path, ServerSource::Path).ok());
+    binaries.find(|binary| binary.version == *wanted)
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use ring::digest;
 use semver::Version;
 use serde::{Deserialize, Serialize};
@@ -67,7 +67,7 @@ impl<T: Clone> Memo<T> {
         state: FileState,
         compute: impl FnOnce(&Path) -> Result<T, E>,
     ) -> Result<T, E> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.0.lock();
         if let Some((_, known)) = lock().iter().find(|(own, _)| *own == state) {
             return Ok(known.clone());
         }

@@ -123,7 +123,6 @@ impl ProxyLogin {
 
     /// Lets a directory choose the users of the clients whose login is replaced.
     #[must_use]
-    #[doc(hidden)]
     pub fn directory(mut self, directory: Arc<dyn UserDirectory>) -> Self {
         self.directory = Some(directory);
         self

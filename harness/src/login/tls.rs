@@ -59,7 +59,6 @@ impl ProxyTls {
     }
 
     /// Requires certificates of clients, which a CA has signed. `authority` is its certificate as PEM.
-    #[doc(hidden)]
     pub fn verify_clients(mut self, authority: &[u8]) -> io::Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authority).flatten());
@@ -82,7 +81,6 @@ impl ProxyTls {
     }
 
     /// Like [`Self::handshake_first`], and greets a client that has been silent for this time.
-    #[doc(hidden)]
     #[must_use]
     pub fn handshake_first_or_after(mut self, fallback: Duration) -> Self {
         self.fallback = Some(fallback);

@@ -2,10 +2,10 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
@@ -85,7 +85,8 @@ pub(super) async fn relay(
             server_write,
             client.sent,
             rules.clone(),
-            (Direction::Forward, tap),
+            Direction::Forward,
+            tap,
             losses,
         );
         let backward = copy(
@@ -93,7 +94,8 @@ pub(super) async fn relay(
             client.writer,
             received,
             rules,
-            (Direction::Backward, tap),
+            Direction::Backward,
+            tap,
             losses,
         );
         tokio::try_join!(forward, backward).ok()
@@ -105,10 +107,6 @@ pub(super) async fn relay(
     // In a partition, neither side sees that the other closed the connection. An error means that the proxy was
     // dropped.
     let _open = settings.wait_for(Settings::is_open).await;
-}
-
-fn lock(tap: &SharedTap) -> MutexGuard<'_, Box<dyn Tap>> {
-    tap.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns the `INFO` for a client. A paused server sends none, so this also ends if the client gives up without a word.
@@ -141,11 +139,11 @@ async fn log_in<'a>(
 ) -> Option<Client<'a>> {
     let report = |problem: LoginProblem| {
         if let Some(tap) = tap {
-            lock(tap).login_failed(&problem);
+            tap.lock().login_failed(&problem);
         }
     };
     if let Some(tap) = tap {
-        lock(tap).client_receives(info);
+        tap.lock().client_receives(info);
     }
     let (mut client, mut fields) = login.greet(client, info).await.map_err(report).ok()?;
     let replaced = login.replace(&mut fields, socket).await;
@@ -197,7 +195,8 @@ async fn copy(
     mut to: impl AsyncWrite + Unpin,
     early: BytesMut,
     mut settings: watch::Receiver<Settings>,
-    (direction, tap): (Direction, Option<&SharedTap>),
+    direction: Direction,
+    tap: Option<&SharedTap>,
     losses: u64,
 ) -> io::Result<()> {
     let (queue, mut queued) = mpsc::unbounded_channel::<(Instant, Bytes)>();
@@ -216,7 +215,7 @@ async fn copy(
                 buffer.split().freeze()
             };
             if let (Direction::Forward, Some(tap)) = (direction, tap) {
-                lock(tap).client_sent(&bytes);
+                tap.lock().client_sent(&bytes);
             }
             // The writer returns these permits.
             let permits = free_space.acquire_many(u32::try_from(bytes.len()).unwrap_or(u32::MAX));
@@ -268,7 +267,7 @@ async fn pass_on(
     tap: Option<&SharedTap>,
 ) -> io::Result<()> {
     let observer = tap.filter(|_| direction == Direction::Backward);
-    let Some(passages) = tap.and_then(|tap| lock(tap).intercept(direction, bytes)) else {
+    let Some(passages) = tap.and_then(|tap| tap.lock().intercept(direction, bytes)) else {
         return write_observed(bytes, to, observer).await;
     };
     for passage in passages {
@@ -286,7 +285,7 @@ async fn write_observed(
     observer: Option<&SharedTap>,
 ) -> io::Result<()> {
     if let Some(tap) = observer {
-        lock(tap).client_receives(bytes);
+        tap.lock().client_receives(bytes);
     }
     to.write_all(bytes).await?;
     // TLS keeps what the socket did not take at once.

@@ -24,10 +24,8 @@ pub enum StoreArea {
     /// The JWTs of the accounts, in [operator mode](crate::ClusterBuilder::operator).
     Resolver,
     /// The meta group below the system account with this id.
-    #[doc(hidden)]
     MetaGroupOf(String),
     /// The directories of all Raft groups, below the system account with this id.
-    #[doc(hidden)]
     RaftGroupsOf(String),
 }
 

@@ -34,7 +34,7 @@ pub struct ConfigError {
 }
 
 impl ConfigError {
-    #[doc(hidden)]
+    /// Creates an error without a position in a file.
     pub fn new(message: String) -> Self {
         Self {
             message,

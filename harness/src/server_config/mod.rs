@@ -9,6 +9,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 mod value;
+mod wrong_type;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,6 +19,7 @@ pub(crate) use error::Origin;
 pub(crate) use file_settings::FileSettings;
 pub(crate) use settings::{Key, Kind, Settings, is_plain, write_lines};
 pub(crate) use value::quote;
+pub(crate) use wrong_type::ExpectedType;
 
 /// Reads all settings of a file, with its logins and keys. A variable without a value gives null.
 ///

@@ -10,9 +10,9 @@ use super::target::{SystemTarget, Target};
 use super::{Failure, Outcome};
 use crate::cli::Accept;
 use crate::exit::Exit;
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_engine::audit::{audit_system_with, observe};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_engine::internal::audit::{audit_system, observe};
+use lifeboat_engine::internal::jetstream::Connection;
 
 pub(super) use record::{AuditedAccount, Recorder};
 
@@ -79,8 +79,7 @@ async fn in_system(
         .read_system(system.origin(), Incidents::AreFindings, None)
         .await?;
     let logins = target.log_in(Some(&backups)).await;
-    let mut audit =
-        audit_system_with(system, &logins, &SystemFilter::default(), Some(&backups)).await?;
+    let mut audit = audit_system(system, &logins, &SystemFilter::default(), Some(&backups)).await?;
     recorder
         .record_system(&mut audit, &backups, &system.origin())
         .await

@@ -3,14 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use glob::Pattern;
-use lifeboat_repository::{Acceptance, PruneOptions, Repository};
+use lifeboat_repository::internal::{Acceptance, PruneOptions, Repository};
 
 use crate::command::Failure;
 use crate::command::report_files::write_atomically;
 use crate::command::saved::is_any_repository;
 use crate::ui;
-use lifeboat_archive::model::Origin;
-use lifeboat_engine::audit::{Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups};
+use lifeboat_archive::internal::model::Origin;
+use lifeboat_engine::internal::audit::{
+    Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups,
+};
 
 /// The names that the user accepts, and what was recorded for them.
 pub(crate) struct Recorder<'a> {

@@ -1,8 +1,7 @@
 //! `audit`: reports what an account would lose if a node failed.
 
-use super::result::{findings_of, finish, report_accepted, rules_of};
+use super::result::{findings_of, finish, rules_of};
 use crate::cli::Audit;
-use crate::command::accept::{AuditedAccount, Recorder};
 use crate::command::output::start_output;
 use crate::command::report_files::MetricsFile;
 use crate::command::saved::Sources;
@@ -10,10 +9,12 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{Absence, Facts, SavedAccount, check_room, check_system, observe};
-use lifeboat_engine::backup::Progress as _;
-use lifeboat_engine::jetstream::{ConnectSettings, Connection};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::audit::{
+    Absence, Facts, SavedAccount, check_room, check_system, observe,
+};
+use lifeboat_engine::internal::backup::Progress as _;
+use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection};
 
 pub(super) async fn run(
     options: &Audit,
@@ -62,11 +63,7 @@ pub(super) async fn run(
         }
     };
 
-    if facts.streams.is_empty()
-        && absences.is_empty()
-        && names.has_patterns()
-        && options.confirm.is_empty()
-    {
+    if facts.streams.is_empty() && absences.is_empty() && names.has_patterns() {
         let all = connection.stream_names().await.unwrap_or_default();
         return Err(Failure::new(Exit::Usage, names.no_match_message(&all)));
     }
@@ -78,7 +75,7 @@ pub(super) async fn run(
         rules: &rules,
     };
     let report = AuditReport::new(&view, &absences).with_system(&of_system);
-    finish(&report, options, metrics)
+    finish(report, options, metrics)
 }
 
 /// Returns what the account lacks of its backups, apart from what the user accepts.
@@ -92,17 +89,6 @@ async fn compare(
     saved.found.allow_deletions(None, &options.allow_deletions);
     let mut absences = saved.compare(connection, facts).await;
     facts.skip_storage_limits();
-    if !options.confirm.is_empty() {
-        let origin = connection.account_origin().await?;
-        let account = AuditedAccount {
-            name: origin.account.as_deref(),
-            origin: origin.clone(),
-            saved: &saved,
-        };
-        let mut recorder = Recorder::new(&options.confirm, &options.backups);
-        recorder.record(&account, &mut absences).await?;
-        report_accepted(&recorder);
-    }
     absences.retain(|absence| !absence.is_dismissed(None, &options.dismiss));
     Ok(absences)
 }

@@ -4,14 +4,15 @@ use time::OffsetDateTime;
 
 use crate::cli::Audit;
 use crate::command::Outcome;
-use crate::command::accept::Recorder;
+use crate::command::conclusion::Conclusion;
 use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
-use crate::compat::backup_output::AUDIT;
 use crate::exit::Exit;
 use crate::report::{AuditReport, Detail};
 use crate::ui;
-use lifeboat_engine::audit::{Facts, Finding, Rules, Severity, allow_single_replicas, check};
+use lifeboat_engine::internal::audit::{
+    Facts, Finding, Rules, Severity, allow_single_replicas, check,
+};
 
 pub(super) fn rules_of(options: &Audit) -> Rules {
     Rules {
@@ -34,13 +35,11 @@ pub(super) fn findings_of(
     findings
 }
 
-pub(super) fn report_accepted(recorder: &Recorder<'_>) {
-    recorder.lines().for_each(|line| ui::status(&line));
-    recorder.warn();
-}
-
-pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
-    let exit = exit_code(report, &options.fail_on);
+pub(super) fn finish(report: AuditReport<'_>, options: &Audit, metrics: MetricsFile) -> Outcome {
+    let allowances = options.allow.allowances();
+    let report = report.allowing(&allowances);
+    let findings = report.findings(Severity::named(&options.fail_on));
+    let exit = Conclusion::new(&findings, &allowances).exit();
     let text = || {
         if options.details || ui::detail() == Detail::Full {
             report.text(Detail::Full)
@@ -52,21 +51,9 @@ pub(super) fn finish(report: &AuditReport<'_>, options: &Audit, metrics: Metrics
     };
     print_result(
         options.output.json,
-        || AUDIT.add_to(report.json()),
+        || report.json(),
         || ui::wrap_prose(&text()),
     )?;
     metrics.write(|| report.metrics())?;
     Ok(exit)
-}
-
-/// Findings take precedence over checks that got no response.
-fn exit_code(report: &AuditReport<'_>, fail_on: &str) -> Exit {
-    let least = Severity::named(fail_on);
-    if (least.zip(report.worst())).is_some_and(|(least, worst)| worst >= least) {
-        Exit::Failed
-    } else if report.unchecked().iter().any(|check| check.no_response) {
-        Exit::Inconclusive
-    } else {
-        Exit::Done
-    }
 }

@@ -2,17 +2,16 @@
 
 use futures_util::future::OptionFuture;
 
-use super::result::{findings_of, finish, report_accepted, rules_of};
+use super::result::{findings_of, finish, rules_of};
 use crate::cli::Audit;
-use crate::command::accept::Recorder;
 use crate::command::report_files::MetricsFile;
 use crate::command::saved::{Incidents, Sources};
 use crate::command::target::SystemTarget;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_engine::audit::audit_system_with;
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_engine::internal::audit::audit_system;
 
 pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: MetricsFile) -> Outcome {
     let system = &target.system;
@@ -28,7 +27,7 @@ pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: Metrics
         backups.allow_deletions(system, &options.allow_deletions);
     }
     let logins = target.log_in(backups.as_ref()).await;
-    let mut audit = audit_system_with(system, &logins, &filter, backups.as_ref()).await?;
+    let mut audit = audit_system(system, &logins, &filter, backups.as_ref()).await?;
     if filter.streams.has_patterns()
         && audit
             .accounts
@@ -39,13 +38,6 @@ pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: Metrics
             Exit::Usage,
             "no stream of any account matches the selected names",
         ));
-    }
-    if let Some(backups) = &backups {
-        let mut recorder = Recorder::new(&options.confirm, &options.backups);
-        recorder
-            .record_system(&mut audit, backups, &system.origin())
-            .await?;
-        report_accepted(&recorder);
     }
     for (name, account) in &mut audit.accounts {
         account
@@ -72,7 +64,7 @@ pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: Metrics
         rules,
     }));
     finish(
-        &AuditReport::new(&views[0], &[]).with_accounts(&audit, &views[1..]),
+        AuditReport::new(&views[0], &[]).with_accounts(&audit, &views[1..]),
         options,
         metrics,
     )

@@ -1,18 +1,20 @@
 //! `backup account`: backs up every stream of an account to its own directory.
 
-use super::round_output::report_warnings;
 use super::{points, stream};
 use crate::cli::BackupAccount;
+use crate::command::conclusion::Conclusion;
 use crate::command::interrupt::supervise;
-use crate::command::output::{
-    print_result, report_missing, report_notes, start_output, with_notes,
-};
+use crate::command::output::start_output;
 use crate::command::{Outcome, connect, interruption};
-use crate::compat::backup_output::BACKUP_ACCOUNT;
 use crate::report::{account_backup_json, account_backup_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::offline::{read_notes, resumable_path};
-use lifeboat_engine::backup::{AccountOptions, AccountSummary, BackupError, back_up_account};
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
+use lifeboat_archive::internal::offline::{StreamRecord, read_notes, resumable_path};
+use lifeboat_engine::internal::backup::{
+    AccountOptions, AccountSummary, BackupError, back_up_account,
+};
 
 pub(crate) async fn run(options: BackupAccount) -> Outcome {
     let account = AccountOptions {
@@ -25,7 +27,9 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
         return Box::pin(points::run(
             &options.to,
             account,
-            (&options.connect, &options.output),
+            &options.connect,
+            &options.output,
+            &options.backup.allow.allowances(),
         ))
         .await;
     };
@@ -49,30 +53,48 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
     };
     bars.clear();
     let summary = summary?;
-    let notes = notes_of(&summary);
-    print_result(
-        options.output.json,
-        || BACKUP_ACCOUNT.add_to(with_notes(account_backup_json(&summary), &notes)),
+    let findings = findings_of_account(&summary, &account.names);
+    let json = || {
+        let mut json = account_backup_json(&summary);
+        json["notes"] = findings.texts(Kind::Information).into();
+        json
+    };
+    Conclusion::new(&findings, &options.backup.allow.allowances()).print(
+        &options.output,
+        json,
         || account_backup_text(&summary),
-    )?;
-    let streams: Vec<_> = summary.record.streams.keys().collect();
-    report_warnings(&account.names.describe_unmatched(&streams));
-    if summary.record.streams.is_empty() {
-        ui::status("note: the account has no streams");
-    }
-    report_notes(&notes);
-    Ok(report_missing(&summary.record.missing()))
+    )
 }
 
-/// Returns the notes of all saved streams. Only those of an earlier run have to be read from their files.
-fn notes_of(summary: &AccountSummary) -> Vec<String> {
-    let mut all = Vec::new();
-    for name in summary.record.saved() {
-        let notes = match summary.streams.get(name) {
-            Some(saved) => saved.notes.clone(),
-            None => read_notes(&summary.directory.join(name)),
-        };
-        all.extend(notes.iter().map(|note| format!("{name}: {note}")));
+fn findings_of_account(summary: &AccountSummary, selection: &NameFilter) -> Findings {
+    let record = &summary.record;
+    let mut findings = findings_of(&record.unexplained, &[]);
+    for (name, stream) in &record.streams {
+        match stream {
+            StreamRecord::Saved { missing, .. } => {
+                // Only the notes of an earlier run have to be read from their files.
+                let notes = summary.streams.get(name).map_or_else(
+                    || read_notes(&summary.directory.join(name)),
+                    |saved| saved.notes.clone(),
+                );
+                findings.extend(findings_of(&[], &notes).of_stream(name).prefixed(name));
+                findings.extend(findings_of(missing, &[]).about_stream(name));
+            }
+            StreamRecord::Failed { reason } => {
+                let failure = format!("stream {name} was not saved: {reason}");
+                findings.extend(findings_of(&[failure], &[]).of_stream(name));
+            }
+            StreamRecord::Excluded | StreamRecord::Deleted | StreamRecord::CreatedLater => {}
+        }
     }
-    all
+    let streams: Vec<_> = record.streams.keys().collect();
+    if streams.is_empty() {
+        findings.add(
+            topics::NO_STREAMS,
+            "the account has no streams; check the login, or accept that with --allow no-streams",
+        );
+    } else {
+        findings.extend(selection.find_unmatched(&streams));
+    }
+    findings
 }

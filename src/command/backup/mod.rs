@@ -6,3 +6,4 @@ mod points;
 mod round_output;
 pub(super) mod stream;
 pub(super) mod system;
+mod system_points;

@@ -1,26 +1,30 @@
 //! `backup account --repo` and `backup stream --repo`: add one point to a repository, or keep adding them.
 
 use futures_util::future::OptionFuture;
-use lifeboat_repository::{Recipients, Repository, Scratch, Writer};
+use lifeboat_repository::internal::{Recipients, Repository, Scratch, Writer};
 
-use super::continuous::{Continuous, Link, Listener};
-use super::round_output::{report_warnings, write_metrics};
+use super::continuous::{Continuous, LastRound, Link, Listener};
+use super::round_output::{add_no_streams, write_metrics};
 use crate::cli::{Connect, Output, ToRepo};
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::conclusion::Conclusion;
+use crate::command::output::start_output;
 use crate::command::repo_source::work_directory;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome, connect, interruption};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, round_json, round_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{AccountOptions, BackupError};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Allowances, Findings};
+use lifeboat_engine::internal::backup::AccountOptions;
+use lifeboat_engine::internal::jetstream::Connection;
 
 pub(crate) async fn run(
     to: &ToRepo,
     mut account: AccountOptions,
-    (connect, output): (&Connect, &Output),
+    connect: &Connect,
+    output: &Output,
+    allowances: &Allowances,
 ) -> Outcome {
     let (can_draw, stop) = (start_output(output), interruption());
     let recipients = Recipients::parse(&to.recipient)?;
@@ -33,6 +37,7 @@ pub(crate) async fn run(
         // A stream that fails delays the others, and the next round tries it again.
         account.stream.retries = account.stream.retries.min(1);
     }
+    let last_round = LastRound::default();
     let backup = async {
         if let Some(interval) = to.every {
             let listener = OptionFuture::from(to.listen.map(Listener::bind))
@@ -40,28 +45,30 @@ pub(crate) async fn run(
                 .transpose()?;
             let link = Link::open(connect, account.names.clone()).await?;
             let (writer, repository) =
-                open_writer(to, (&recipients, link.connection()), account).await?;
+                open_writer(to, &recipients, link.connection(), account).await?;
             let continuous = Continuous {
                 to,
                 interval,
                 as_json: output.json,
                 listener,
+                allowances,
+                last_round: &last_round,
             };
             return Box::pin(continuous.run(writer, link, repository)).await;
         }
         let connection = connect::open(connect).await?;
-        if account.names.has_patterns() {
-            require_match(&connection, &account).await?;
-        }
-        let (mut writer, repository) = open_writer(to, (&recipients, &connection), account).await?;
+        let mut findings = check_selection(&connection, &account.names).await?;
+        let (mut writer, repository) = open_writer(to, &recipients, &connection, account).await?;
         let bars = AccountBars::new(can_draw);
         let round = writer.add_point(&connection, &bars).await;
         bars.clear();
         let round = round?;
-        print_result(output.json, || round_json(&round), || round_text(&round))?;
-        report_notes(&round.notes);
-        report_warnings(&round.warnings);
-        let exit = report_missing(&round.missing);
+        findings.extend(round.findings());
+        if round.point.streams().next().is_none() {
+            add_no_streams(&mut findings);
+        }
+        let conclusion = Conclusion::new(&findings, allowances);
+        let exit = conclusion.print(output, || round_json(&round), || round_text(&round))?;
         let mut status = WriterStatus::new(repository);
         status.record_round(round);
         write_metrics(to.metrics.as_deref(), &status)?;
@@ -70,13 +77,14 @@ pub(crate) async fn run(
     tokio::select! {
         outcome = Box::pin(backup) => outcome,
         // A signal is the usual way to end a continuous backup.
-        () = stop => to.every.map(|_| Exit::Done).ok_or_else(|| BackupError::Interrupted.into()),
+        () = stop => last_round.outcome(),
     }
 }
 
 async fn open_writer(
     to: &ToRepo,
-    (recipients, connection): (&Recipients, &Connection),
+    recipients: &Recipients,
+    connection: &Connection,
     account: AccountOptions,
 ) -> Result<(Writer, Repository), Failure> {
     let location = to.repo.as_deref().unwrap_or_default();
@@ -111,18 +119,17 @@ async fn open_writer(
 }
 
 /// A backup of streams that do not exist must not succeed, also if they were deleted.
-async fn require_match(connection: &Connection, account: &AccountOptions) -> Result<(), Failure> {
+async fn check_selection(connection: &Connection, names: &NameFilter) -> Result<Findings, Failure> {
+    if !names.has_patterns() {
+        return Ok(Findings::default());
+    }
     // Without a meta leader, the round asks the streams themselves.
     let Some(all) = connection.for_backup().reach_stream_names().await? else {
-        return Ok(());
+        return Ok(Findings::default());
     };
-    if all.iter().any(|name| account.names.matches(name)) {
-        report_warnings(&account.names.describe_unmatched(&all));
-        return Ok(());
+    if !all.iter().any(|name| names.matches(name)) {
+        let text = format!("{}; no point was added", names.no_match_message(&all));
+        return Err(Failure::new(Exit::Usage, text));
     }
-    let text = format!(
-        "{}; no point was added",
-        account.names.no_match_message(&all)
-    );
-    Err(Failure::new(Exit::Usage, text))
+    Ok(names.find_unmatched(&all))
 }

@@ -5,11 +5,18 @@ use std::path::Path;
 use crate::command::Failure;
 use crate::command::report_files::MetricsFile;
 use crate::report::{Target, WriterStatus, writer_as_metrics};
-use crate::ui;
+use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
 
-pub(super) fn report_warnings(warnings: &[String]) {
-    for warning in warnings {
-        ui::status(&format!("warning: {warning}"));
+/// Reports that a single backup has saved no stream, unless a finding already says why.
+pub(super) fn add_no_streams(findings: &mut Findings) {
+    if findings
+        .iter()
+        .all(|finding| finding.kind() == Kind::Information)
+    {
+        findings.add(
+            topics::NO_STREAMS,
+            "the point has no streams; check the login, or accept that with --allow no-streams",
+        );
     }
 }
 

@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use super::points;
 use crate::cli::{BackupArgs, BackupStream};
+use crate::command::conclusion::Conclusion;
 use crate::command::interrupt::supervise;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::output::start_output;
 use crate::command::repo_source::only_stream;
 use crate::command::{Outcome, connect};
-use crate::compat::backup_output::BACKUP_STREAM;
 use crate::report::{backup_json, backup_text};
 use crate::ui::TransferProgress;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions, back_up_stream};
-use lifeboat_engine::jetstream::SnapshotOptions;
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, back_up_stream};
+use lifeboat_engine::internal::jetstream::SnapshotOptions;
 
 pub(crate) async fn run(options: BackupStream) -> Outcome {
     let can_draw = start_output(&options.output);
@@ -29,13 +31,12 @@ pub(crate) async fn run(options: BackupStream) -> Outcome {
     let summary = supervise(&connection, backup).await;
     progress.clear();
     let summary = summary?;
-    print_result(
-        options.output.json,
-        || BACKUP_STREAM.add_to(backup_json(&summary)),
+    let findings = findings_of(&summary.missing, &summary.notes).of_stream(&options.stream);
+    Conclusion::new(&findings, &options.backup.allow.allowances()).print(
+        &options.output,
+        || backup_json(&summary),
         || backup_text(&summary),
-    )?;
-    report_notes(&summary.notes);
-    Ok(report_missing(&summary.missing))
+    )
 }
 
 pub(crate) async fn to_repo(options: BackupStream) -> Outcome {
@@ -48,7 +49,9 @@ pub(crate) async fn to_repo(options: BackupStream) -> Outcome {
     Box::pin(points::run(
         &options.to,
         account,
-        (&options.connect, &options.output),
+        &options.connect,
+        &options.output,
+        &options.backup.allow.allowances(),
     ))
     .await
 }
@@ -61,5 +64,9 @@ pub(crate) fn backup_options(args: &BackupArgs) -> BackupOptions {
             window_bytes: args.window_size,
         },
         retries: u32::from(args.retries),
+        accepts_jobs_in_transit: args
+            .allow
+            .allowances()
+            .covers_topic(topics::JOBS_IN_TRANSIT),
     }
 }

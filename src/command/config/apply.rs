@@ -5,13 +5,14 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::cli::ConfigApply;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::conclusion::Conclusion;
+use crate::command::output::{start_output, with_sentences};
 use crate::command::{Failure, Outcome, connect, exit_of_request};
-use crate::compat::backup_output::CONFIG_APPLY;
 use crate::exit::Exit;
 use crate::report::{applied_configs_text, count_steps};
 use crate::ui;
-use lifeboat_engine::config_files::{
+use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
+use lifeboat_engine::internal::config_files::{
     Action, ApplySummary, ConfigFilesError, Plan, SavedConfigs, Step, apply, read,
 };
 
@@ -22,42 +23,45 @@ pub(crate) async fn run(options: ConfigApply) -> Outcome {
     for (stream, mirror) in &options.mirrors {
         saved.move_consumers(stream, mirror)?;
     }
-    report_notes(&saved.notes);
+    // The remarks on the files can explain an error of the server.
+    let allowances = options.allow.allowances();
+    let mut remarks = saved.findings.clone();
+    remarks.retain(|finding| finding.kind() == Kind::Information);
+    Conclusion::new(&remarks, &allowances).report();
     let connection = connect::open(&options.connect).await?;
     let plan = if options.positions {
         Plan::at_positions(&connection, &saved).await?
     } else {
         Plan::make(&connection, &saved, options.update_streams).await?
     };
+    let refusals = allowances.refusals(&plan.findings);
+    if !refusals.is_empty() && !options.dry_run {
+        return Err(ConfigFilesError::Conflict(refusals).into());
+    }
     let summary = if options.dry_run {
         None
     } else {
         let on_done = |step: &Step| ui::status(&format!("done: {step}"));
         Some(apply(&connection, &plan, &on_done).await?)
     };
-    let directory = &options.directory;
-    print_result(
-        options.output.json,
-        || CONFIG_APPLY.add_to(summary_json(directory, &saved, &plan, summary.as_ref())),
-        || applied_configs_text(directory, &plan, summary.as_ref()),
-    )?;
+    let mut findings = saved.findings.clone();
+    findings.retain(|finding| finding.kind() != Kind::Information);
+    findings.extend(plan.findings.clone());
+    findings.extend(summary.iter().flat_map(|summary| summary.findings.clone()));
     for path in &saved.data_files {
-        ui::status(&format!(
-            "note: `config apply` does not restore the messages in {}; to restore them, run {}",
+        let text = format!(
+            "`config apply` does not restore the messages in {}; to restore them, run {}",
             path.display(),
             connection.restore_command(path)
-        ));
+        );
+        findings.add(topics::CONFIG_REMARK, text);
     }
-    let summary = summary.unwrap_or_default();
-    let exit = report_missing(&[saved.missing, plan.missing, summary.missing].concat());
-    for update in &summary.rejected {
-        ui::status(&format!("rejected: {update}"));
-    }
-    Ok(if summary.rejected.is_empty() {
-        exit
-    } else {
-        Exit::Refused
-    })
+    let directory = &options.directory;
+    Conclusion::new(&findings, &allowances).print(
+        &options.output,
+        || summary_json(directory, &saved, &plan, summary.as_ref(), &findings),
+        || applied_configs_text(directory, &plan, summary.as_ref()),
+    )
 }
 
 fn summary_json(
@@ -65,20 +69,19 @@ fn summary_json(
     saved: &SavedConfigs,
     plan: &Plan,
     summary: Option<&ApplySummary>,
+    findings: &Findings,
 ) -> Value {
-    let not_applied = summary.map_or(&[][..], |summary| &summary.missing);
-    let missing = [&saved.missing, &plan.missing, not_applied].concat();
-    json!({
+    let result = json!({
         "directory": directory,
         "dry_run": summary.is_none(),
         "steps": plan.steps,
         "created": summary.map_or(0, |summary| summary.created),
         "updated": summary.map_or(0, |summary| summary.updated),
         "unchanged": count_steps(plan, |action| *action == Action::Unchanged),
-        "rejected": summary.map_or(&[][..], |summary| &summary.rejected),
-        "missing": missing,
+        "rejected": findings.texts(Kind::Obstacle),
         "data_files": saved.data_files,
-    })
+    });
+    with_sentences(result, findings)
 }
 
 impl From<ConfigFilesError> for Failure {

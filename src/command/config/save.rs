@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use crate::cli::ConfigSave;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::conclusion::Conclusion;
+use crate::command::output::{start_output, with_sentences};
 use crate::command::{Outcome, connect};
-use crate::compat::backup_output::CONFIG_SAVE;
 use crate::report::saved_configs_text;
 use crate::ui::TransferProgress;
-use lifeboat_archive::offline::mark_directory_of_drill;
-use lifeboat_engine::config_files::{SaveOptions, save};
+use lifeboat_archive::internal::offline::mark_directory_of_drill;
+use lifeboat_engine::internal::config_files::{SaveOptions, save};
 
 pub(crate) async fn run(options: ConfigSave) -> Outcome {
     let can_draw = start_output(&options.output);
@@ -27,13 +27,10 @@ pub(crate) async fn run(options: ConfigSave) -> Outcome {
     if options.data && connection.is_to_drill().await {
         mark_directory_of_drill(directory)?;
     }
-    let json = options.output.json.then(|| serde_json::to_value(&summary));
-    let json = json.transpose()?.unwrap_or_default();
-    print_result(
-        options.output.json,
-        || CONFIG_SAVE.add_to(json),
+    let json = serde_json::to_value(&summary)?;
+    Conclusion::new(&summary.findings, &options.allow.allowances()).print(
+        &options.output,
+        || with_sentences(json, &summary.findings),
         || saved_configs_text(&summary),
-    )?;
-    report_notes(&summary.notes);
-    Ok(report_missing(&summary.missing))
+    )
 }

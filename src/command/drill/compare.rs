@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
-use lifeboat_archive::model::decode_text;
+use lifeboat_archive::internal::model::decode_text;
 use lifeboat_check::format::check_format_up_to;
 use lifeboat_compare::{Comparison, Difference, SavedDifference, Search, Side, replay};
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_harness::KNOWN_VERSIONS;
 
 use super::init::files::NewDirectory;

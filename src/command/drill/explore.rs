@@ -5,7 +5,7 @@ use std::future::pending;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_harness::ServerBinary;
 use lifeboat_wait::pause_for;
 

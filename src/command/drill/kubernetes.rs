@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use lifeboat_kubernetes::{Context, Guard};
 
 use crate::cli::DrillRun;

@@ -27,7 +27,7 @@ use crate::matrix::{
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use lifeboat_check::format::with_format;
 
 /// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.
@@ -40,13 +40,12 @@ pub(crate) async fn run(options: DrillMatrix) -> Outcome {
     let partition = options.partition.parse::<Partition>();
     let partition = partition.map_err(|text| Failure::new(Exit::Usage, text))?;
     let destination = Destination::open(&options.table, Some(&options.out))?;
-    let record = TrackRecord::open(options.record.as_deref(), &sources)?;
+    let record = TrackRecord::open(options.record.as_deref())?;
     let matrix = MatrixRunner::new(&options, &versions).await?;
     server_config::check_newest(&sources, &matrix.servers, options.offline).await?;
     // Partitions have to be the same on every machine, whatever it can run.
     let mut planned = plan(&sources, &versions, rounds, partition);
     let mut results = Results::open(&options.out, options.resume)?;
-    results.update_digests(&sources);
     let done = results.done();
     planned.retain(|one| {
         let key = matrix.key(one);
@@ -84,6 +83,7 @@ pub(crate) async fn run(options: DrillMatrix) -> Outcome {
     let skipped = results.lacking(drills);
     write_partition(
         &options,
+        partition,
         &sources,
         &matrix.servers,
         rounds,
@@ -192,7 +192,7 @@ impl<'a> MatrixRunner<'a> {
             .buffer_unordered(planned.len().max(1))
             .enumerate();
         while let Some((index, (one, run))) = running.next().await {
-            results.add(self.key(one), &one.source.scenario.about, run?.record)?;
+            results.add(self.key(one), &one.source.scenario.about, run?)?;
             ui::status(&format!("{} of {} runs", index + 1, planned.len()));
         }
         Ok(())

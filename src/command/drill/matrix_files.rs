@@ -5,21 +5,16 @@ use std::path::{Path, PathBuf};
 
 use crate::command::Failure;
 use crate::command::report_files::{temp_file_next_to, write_atomically};
-use crate::compat::drill_data::documents::MATRIX;
-use crate::compat::track_record::RunDetails;
+use crate::compat::MATRIX;
+
 use crate::exit::Exit;
-use crate::matrix::{CurrentDigests, Results, RunKey, Table};
-use crate::scenario::Source;
+use crate::matrix::{Results, RunKey, Table};
 use lifeboat_check::format::{NEWEST, check_format};
 
 pub(crate) const TABLE: &str = "matrix.json";
 
 /// Reads a table from a file, or from the directory of a matrix.
 pub(crate) fn read_table(path: &Path) -> Result<Table, Failure> {
-    read_table_with_details(path).map(|(table, _)| table)
-}
-
-pub(crate) fn read_table_with_details(path: &Path) -> Result<(Table, RunDetails), Failure> {
     let file = if path.is_dir() {
         path.join(TABLE)
     } else {
@@ -32,11 +27,9 @@ pub(crate) fn read_table_with_details(path: &Path) -> Result<(Table, RunDetails)
     let text = fs::read(&file).map_err(|error| wrong(error.to_string()))?;
     check_format(&text)
         .map_err(|newer| Failure::new(Exit::Unsupported, format!("{}: {newer}", file.display())))?;
-    let table = MATRIX
+    MATRIX
         .parse(&text)
-        .map_err(|error| wrong(error.to_string()))?;
-    let details = RunDetails::parse(&text).map_err(|error| wrong(error.to_string()))?;
-    Ok((table, details))
+        .map_err(|error| wrong(error.to_string()))
 }
 
 /// A file with a table to which runs are added.
@@ -46,23 +39,19 @@ pub(crate) struct TrackRecord {
 }
 
 impl TrackRecord {
-    /// Reads the file, if it exists, and checks that it can be written. `sources` are the drills whose runs are counted.
-    pub(crate) fn open(path: Option<&Path>, sources: &[Source]) -> Result<Option<Self>, Failure> {
+    /// Reads the file, if it exists, and checks that it can be written.
+    pub(crate) fn open(path: Option<&Path>) -> Result<Option<Self>, Failure> {
         let Some(path) = path else {
             return Ok(None);
         };
         temp_file_next_to(path)?;
         let path = path.to_owned();
-        let mut digests = CurrentDigests::default();
-        digests.add(sources);
-        let so_far = Self::read(&path)?.map(|(table, _)| table.with_digests(&digests));
+        let so_far = Self::read(&path)?;
         Ok(Some(Self { path, so_far }))
     }
 
-    fn read(path: &Path) -> Result<Option<(Table, RunDetails)>, Failure> {
-        path.exists()
-            .then(|| read_table_with_details(path))
-            .transpose()
+    fn read(path: &Path) -> Result<Option<Table>, Failure> {
+        path.exists().then(|| read_table(path)).transpose()
     }
 
     /// The number of recorded runs of the same drill on the same binary.
@@ -74,17 +63,15 @@ impl TrackRecord {
     /// has its own line, so that version control shows readable changes.
     pub(crate) fn add(&self, results: &Results) -> Result<(), Failure> {
         let new = Table::from_runs(results.runs());
-        let (kept, mut details) = match Self::read(&self.path)? {
-            Some((earlier, details)) => {
-                (earlier.with_digests(results.digests()).merge(new), details)
-            }
-            None => (new, RunDetails::default()),
+        let kept = match Self::read(&self.path)? {
+            Some(earlier) => earlier.merge(new),
+            None => new,
         };
-        let kept = kept.without_artifacts();
+        let mut kept = kept.without_artifacts();
         for (run, release) in results.runs_with_releases() {
-            details.add_run(run, release);
+            kept.add_details(run, release);
         }
-        let rows = kept.rows.iter().map(|row| details.row_json(row));
+        let rows = kept.rows.iter().map(serde_json::to_string);
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",\n");
         let servers = serde_json::to_string(&kept.servers)?;
         let text = format!(

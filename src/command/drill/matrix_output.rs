@@ -6,12 +6,11 @@ use std::path::Path;
 use super::matrix_files::{TABLE, read_table};
 use super::scenarios::exit_of;
 use super::selection::exit_with_skipped;
-use crate::checker::{DamagedResult, Run};
+use crate::checker::Run;
 use crate::cli::TableArgs;
 use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome};
-use crate::compat::drill_data::documents::MATRIX;
 use crate::exit::Exit;
 use crate::matrix::{Results, SkippedDrill, Table};
 use crate::model::quote_path;
@@ -44,24 +43,21 @@ impl<'a> Destination<'a> {
     }
 
     pub(crate) fn write(self, results: &Results, skipped: &[SkippedDrill]) -> Outcome {
-        let runs = results.runs().map(|(_, record)| Run::load(record.clone()));
-        let mut runs = runs.collect::<Result<Vec<_>, _>>()?;
+        let (descriptions, mut runs): (Vec<_>, Vec<_>) = results
+            .runs()
+            .map(|(about, run)| (about, run.clone()))
+            .unzip();
         if self.fail_on_known {
-            runs.iter_mut().for_each(|run| run.reject_known_failure());
+            runs.iter_mut().for_each(Run::reject_known_failure);
         }
-        let table = Table::from_runs(
-            results
-                .runs()
-                .map(|(about, _)| about)
-                .zip(runs.iter().map(|run| &run.record)),
-        );
+        let table = Table::from_runs(descriptions.into_iter().zip(&runs));
         let report = RunsReport {
             runs: &runs,
             skipped,
         };
         self.write_files(&table, report)?;
         let text = || self.report_of(&table, skipped).text();
-        let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
+        let document = serde_json::to_value(MatrixOutput::new(&table, skipped))?;
         print_result(self.as_json, || document, text)?;
         self.metrics.write(|| report.metrics())?;
         if let Some(out) = self.out {
@@ -78,7 +74,7 @@ impl<'a> Destination<'a> {
         let report = RunsReport { runs: &[], skipped };
         self.write_files(&table, report)?;
         if self.as_json {
-            let document = MATRIX.with_old_keys(&MatrixOutput::new(&table, skipped))?;
+            let document = serde_json::to_value(MatrixOutput::new(&table, skipped))?;
             print_result(true, || document, String::new)?;
         }
         self.metrics.write(|| report.metrics())?;
@@ -96,7 +92,7 @@ impl<'a> Destination<'a> {
     fn write_files(&self, table: &Table, runs: RunsReport<'_>) -> Result<(), Failure> {
         if let Some(out) = self.out {
             fs::create_dir_all(out)?;
-            let json = MATRIX.with_old_keys(&MatrixOutput::new(table, runs.skipped))?;
+            let json = serde_json::to_value(MatrixOutput::new(table, runs.skipped))?;
             let json = serde_json::to_string_pretty(&json)?;
             let markdown = self.report_of(table, runs.skipped).markdown();
             let junit = runs.junit()?;
@@ -105,11 +101,5 @@ impl<'a> Destination<'a> {
             }
         }
         Ok(())
-    }
-}
-
-impl From<DamagedResult> for Failure {
-    fn from(error: DamagedResult) -> Self {
-        Self::new(Exit::Usage, error)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 use super::matrix_files::TrackRecord;
 use super::matrix_output::Destination;
@@ -49,7 +49,7 @@ fn read_any(directories: &[PathBuf]) -> Result<Merged, Failure> {
 
 fn merge(options: &Merge, read: fn(&[PathBuf]) -> Result<Merged, Failure>) -> Outcome {
     let destination = Destination::open(&options.table, options.out.as_deref())?;
-    let record = TrackRecord::open(options.record.as_deref(), &[])?;
+    let record = TrackRecord::open(options.record.as_deref())?;
     let Merged {
         mut results,
         mut skipped,

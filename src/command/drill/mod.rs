@@ -1,7 +1,6 @@
 //! `drill`, and the commands for the results of matrices.
 
 pub(super) mod compare;
-pub(super) mod docs;
 pub(super) mod explore;
 pub(super) mod init;
 pub(super) mod kubernetes;

@@ -159,11 +159,9 @@ mod tests {
             ),
             (Control::NoUpstream, &[(LostSuffix, Fail)], false),
         ] {
-            let findings = findings.iter().map(|&(kind, result)| Finding {
-                kind,
-                result,
-                text: String::new(),
-            });
+            let findings = findings
+                .iter()
+                .map(|&(kind, result)| Finding::new(kind, result, ""));
             let findings: Vec<_> = findings.collect();
             let is_refuted = refutation(control, &findings).is_some();
             assert_eq!(is_refuted, counts, "{control:?}: {findings:?}");

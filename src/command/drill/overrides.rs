@@ -1,11 +1,11 @@
 //! `drill overrides`: updates the generated files among the Helm values of scenarios.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
+use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
 use lifeboat_kubernetes::{Generated, OverridesFile, update_overrides};
-use tempfile::NamedTempFile;
 
 use super::scenarios::select;
 use crate::command::{Failure, Outcome};
@@ -85,8 +85,5 @@ async fn find_updates(names: &[String]) -> Result<BTreeMap<PathBuf, Update>, Fai
 
 /// The new file is private, because it can repeat secrets of the user's values.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
-    file.write_all(text.as_bytes())?;
-    file.persist(path)?;
-    Ok(())
+    write_atomically(path, text.as_bytes(), PRIVATE_MODE)
 }

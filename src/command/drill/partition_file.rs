@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use lifeboat_archive::files;
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::internal::files;
+use lifeboat_archive::internal::offline::sha256;
 use lifeboat_harness::ServerBinary;
 use semver::Version;
 use serde::{Deserialize, Serialize};
@@ -15,7 +15,7 @@ use crate::cli::DrillMatrix;
 use crate::command::Failure;
 use crate::command::report_files::write_atomically;
 use crate::exit::Exit;
-use crate::matrix::{PARTITION, Results, RunKey, SkippedDrill, UNFINISHED};
+use crate::matrix::{PARTITION, Partition, Results, RunKey, SkippedDrill, UNFINISHED};
 use crate::scenario::Source;
 use lifeboat_check::format::check_format_up_to;
 
@@ -59,26 +59,21 @@ struct PartitionFile {
 /// Records that the matrix in `options.out` is finished.
 pub(crate) fn write_partition(
     options: &DrillMatrix,
+    part: Partition,
     sources: &[Source],
     servers: &BTreeMap<Version, ServerBinary>,
     repeat: u16,
     results: &Results,
     skipped: &[SkippedDrill],
 ) -> Result<(), Failure> {
-    let (number, partitions) = numbers(&options.partition).ok_or_else(|| {
-        Failure::new(
-            Exit::Usage,
-            format!("`{}` is not a partition", options.partition),
-        )
-    })?;
     let drills = sources.iter();
     let drills = drills.map(|source| (source.scenario.name.clone(), source.drill_digest()));
     let servers = servers.iter();
     let servers = servers.map(|(version, server)| (version.clone(), server.sha256.clone()));
     let partition = Content {
-        number,
+        number: part.number,
         matrix: WholeMatrix {
-            partitions,
+            partitions: part.count,
             drills: drills.collect(),
             servers: servers.collect(),
             repeat,
@@ -142,11 +137,6 @@ impl WholeMatrix {
         let mut differences = differences.into_iter();
         differences.find_map(|(differs, name)| differs.then_some(name))
     }
-}
-
-fn numbers(partition: &str) -> Option<(usize, usize)> {
-    let (number, count) = partition.split_once('/')?;
-    Some((number.parse().ok()?, count.parse().ok()?))
 }
 
 /// A partition without runs has no results file. Git may convert the line endings.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 
 use futures_util::StreamExt as _;
-use lifeboat_drill::summary::KUBERNETES;
+use lifeboat_drill::internal::summary::KUBERNETES;
 use lifeboat_harness::{Runtime, ServerBinary, ServerSource};
 use lifeboat_kubernetes::Context;
 
@@ -25,7 +25,7 @@ use crate::report::RunsReport;
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 
 /// Where the drills get their servers.
 enum Servers {
@@ -158,7 +158,7 @@ pub(crate) async fn run(options: DrillRun) -> Outcome {
     if options.fail_on_known {
         runs.iter_mut().for_each(|run| run.reject_known_failure());
     }
-    skipped.retain(|drill| drill.lacks_runs(runs.iter().map(|run| &run.record)));
+    skipped.retain(|drill| drill.lacks_runs(&runs));
     let report = RunsReport {
         runs: &runs,
         skipped: &skipped,

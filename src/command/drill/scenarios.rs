@@ -1,6 +1,6 @@
 //! `drill list`, `drill show` and `drill check`, and what all commands that run drills share.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -17,7 +17,6 @@ use crate::checker::Run;
 use crate::cli::{RuntimeArgs, ServerArgs};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome};
-use crate::compat::drill_data::documents::{DRILLS, RUNS};
 use crate::drill::{run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_access, check_configs};
 use crate::exit::Exit;
@@ -30,10 +29,11 @@ use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
 use crate::spec::Setup;
 use crate::ui::{self, DrillProgress};
+use lifeboat_drill::internal::access::mask_secrets;
 
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;
-    let entries = DRILLS.with_old_keys(&sources.iter().map(drill_json).collect::<Value>())?;
+    let entries = sources.iter().map(drill_json).collect::<Value>();
     let describe = if names.is_empty() {
         groups_text
     } else if ui::output_is_terminal() {
@@ -84,19 +84,13 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         let release = super::kubernetes::describe_release(scenario, None).await?;
         lines.extend(release.map(|text| format!("  {text}")));
         let apps = scenario.setup.apps.iter();
-        lines.extend(apps.map(|app| format!("  app {}: {}", app.name, app.command)));
+        lines.extend(apps.map(|app| format!("  app {}: {}", app.name, mask_secrets(&app.command))));
         let steps = scenario.steps.iter().enumerate();
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));
         ui::print(&lines.join("\n"))?;
         for warning in warn_of_host_tools(&scenario.setup) {
             ui::status(&format!("warning: {}: {warning}", scenario.name));
-        }
-        if scenario.setup.lacks_confinement() {
-            ui::status(&format!(
-                "note: {}: its scripts can change all your files and reach all your servers; add `confine = true` at the top of the scenario",
-                scenario.name
-            ));
         }
     }
     Ok(())
@@ -147,7 +141,8 @@ impl Runner {
         let run = run_on_kubernetes(
             source,
             context,
-            (&self.artifacts, self.seed),
+            &self.artifacts,
+            self.seed,
             Arc::clone(&listener) as _,
         )
         .await?;
@@ -180,21 +175,15 @@ pub(crate) fn select(
     Ok(selected)
 }
 
-/// Selects the drills of one argument, and names the current spelling of what is out of date.
+/// Selects the drills of one argument, and reads their server configurations.
 fn select_one(catalog: &Catalog, name: &str) -> Result<Vec<Source>, Failure> {
     let sources = catalog.select(name)?;
-    let mut guarantees = BTreeSet::new();
+
     for source in &sources {
         report_old_words(&source.path, &source.scenario);
         server_config::read(&source.scenario.setup);
-        if source.had_guarantee(name) {
-            guarantees.insert(format!("`{}`", source.scenario.guarantee));
-        }
     }
-    if !guarantees.is_empty() {
-        let current = Vec::from_iter(guarantees).join(" and ");
-        ui::status(&format!("note: `{name}` is now {current}"));
-    }
+
     Ok(sources)
 }
 
@@ -213,7 +202,7 @@ pub(crate) fn print_runs(report: RunsReport<'_>, as_json: bool) -> Result<(), Fa
     if !as_json {
         return Ok(ui::print(&ui::wrap_report(&report.text()))?);
     }
-    let document = RUNS.with_old_keys(&RunsOutput::new(report))?;
+    let document = serde_json::to_value(RunsOutput::new(report))?;
     Ok(ui::print(&serde_json::to_string_pretty(&document)?)?)
 }
 

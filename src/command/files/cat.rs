@@ -2,17 +2,16 @@
 
 use std::io::{self, Write as _};
 
+use super::findings;
 use crate::cli::Cat;
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::{read_store_keys, run_with_progress};
-use crate::command::output::{report_missing, report_notes};
 use crate::command::repo_source::Source;
 use crate::command::{Outcome, interruption, selection};
 use crate::{report, ui};
-use lifeboat_archive::ArchiveError;
-use lifeboat_archive::offline::{
-    BackupFiles, OfflineError, ReadSummary, read_messages, read_notes,
-};
-use lifeboat_engine::backup::BackupError;
+use lifeboat_archive::internal::ArchiveError;
+use lifeboat_archive::internal::offline::{BackupFiles, OfflineError, ReadSummary, read_messages};
+use lifeboat_engine::internal::backup::BackupError;
 
 pub(crate) async fn run(options: Cat) -> Outcome {
     let filter = selection::filter(&options.selection)?;
@@ -23,36 +22,32 @@ pub(crate) async fn run(options: Cat) -> Outcome {
     };
     source.announce(false)?;
     let backup = source.path.clone();
-    let notes = read_notes(&backup);
     // On a terminal, the progress bar would overwrite messages.
     let no_progress = options.no_progress || ui::output_is_terminal();
-    let summary = run_with_progress("reading", no_progress, move |on_read| {
+    let (stream, summary) = run_with_progress("reading", no_progress, move |on_read| {
         let mut output = ui::output();
-        let read = read_messages(
-            &BackupFiles::open_with_keys(&backup, &keys)?,
-            &filter,
-            Some(&on_read),
-            &mut |message| {
-                let line = report::message_line(message)?;
-                output.write_all(line.as_bytes())?;
-                output.write_all(b"\n")
-            },
-        );
+        let files = BackupFiles::open_with_keys(&backup, &keys)?;
+        let read = read_messages(&files, &filter, Some(&on_read), &mut |message| {
+            let line = report::message_line(message)?;
+            output.write_all(line.as_bytes())?;
+            output.write_all(b"\n")
+        });
         let flushed = output.flush().map_err(|error| {
             OfflineError::from(ArchiveError::Io {
                 what: String::from("writing a message"),
                 source: error,
             })
         });
-        match read.and_then(|summary| flushed.map(|()| summary)) {
+        let summary = match read.and_then(|summary| flushed.map(|()| summary)) {
             // Readers such as `head` stop early.
-            Err(error) if is_closed_pipe(&error) => Ok(ReadSummary::default()),
-            result => result,
-        }
+            Err(error) if is_closed_pipe(&error) => ReadSummary::default(),
+            result => result?,
+        };
+        Ok((files.stream().map(str::to_owned), summary))
     })
     .await?;
-    report_notes(&notes);
-    Ok(source.exit(report_missing(&summary.missing)))
+    let findings = findings::of_backup(&source.path, stream.as_deref(), &summary.missing);
+    Ok(source.exit(Conclusion::new(&findings, &options.allow.allowances()).report()))
 }
 
 fn is_closed_pipe(error: &OfflineError) -> bool {

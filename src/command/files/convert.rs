@@ -4,15 +4,18 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::findings;
 use crate::cli::Convert;
 use crate::command::Outcome;
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::{read_store_keys, read_stream_config, run_with_progress};
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
-use crate::compat::backup_output::CONVERT;
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, Manifest, RewriteOptions, convert, convert_account, read_notes,
+use crate::command::output::{start_output, with_sentences};
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::Findings;
+use lifeboat_archive::internal::offline::{
+    AccountFiles, BackupFiles, Manifest, RewriteOptions, convert, convert_account,
 };
 
 pub(crate) async fn run(options: Convert) -> Outcome {
@@ -43,13 +46,12 @@ async fn run_on_stream(options: Convert, rewrite_options: RewriteOptions) -> Out
         convert(&files, &target, &rewrite_options, Some(&on_read))
     })
     .await?;
-    let notes = read_notes(&directory);
-    let json = || CONVERT.add_to(stream_json(&manifest, &directory));
-    print_result(options.output.json, json, || {
-        stream_line(&manifest, &directory)
-    })?;
-    report_notes(&notes);
-    Ok(report_missing(&manifest.missing))
+    let findings = stream_findings(&manifest, &directory);
+    Conclusion::new(&findings, &options.allow.allowances()).print(
+        &options.output,
+        || stream_json(&manifest, &directory),
+        || stream_line(&manifest, &directory),
+    )
 }
 
 async fn run_on_account(options: Convert, rewrite_options: RewriteOptions) -> Outcome {
@@ -61,40 +63,38 @@ async fn run_on_account(options: Convert, rewrite_options: RewriteOptions) -> Ou
     .await?;
     let mut streams = Vec::new();
     let mut lines = Vec::new();
-    let mut notes = Vec::new();
+    let mut findings = Findings::default();
     for manifest in &conversion.streams {
-        let name = &manifest.stream;
-        let path = directory.join(name);
+        let path = directory.join(&manifest.stream);
         streams.push(stream_json(manifest, &path));
         lines.push(stream_line(manifest, &path));
-        notes.extend(
-            read_notes(&path)
-                .iter()
-                .map(|note| format!("stream {name}: {note}")),
-        );
+        findings.extend(stream_findings(manifest, &path).about_stream(&manifest.stream));
     }
+    // The list of the account repeats what its streams lack.
+    let mut of_account = findings_of(&conversion.missing, &[]);
+    of_account.retain(|repeated| findings.iter().all(|finding| finding.text != repeated.text));
+    findings.extend(of_account);
     let total = count(streams.len() as u64, "stream");
     lines.push(format!("{total} converted: {}", directory.display()));
-    let json = || {
-        json!({
-            "directory": directory,
-            "streams": streams,
-            "missing": conversion.missing,
-            "notes": notes,
-        })
-    };
-    print_result(options.output.json, json, || lines.join("\n"))?;
-    report_notes(&notes);
-    Ok(report_missing(&conversion.missing))
+    Conclusion::new(&findings, &options.allow.allowances()).print(
+        &options.output,
+        || {
+            with_sentences(
+                json!({ "directory": directory, "streams": streams }),
+                &findings,
+            )
+        },
+        || lines.join("\n"),
+    )
+}
+
+fn stream_findings(manifest: &Manifest, directory: &Path) -> Findings {
+    findings::of_backup(directory, Some(&manifest.stream), &manifest.missing)
 }
 
 fn stream_json(manifest: &Manifest, directory: &Path) -> Value {
-    json!({
-        "directory": directory,
-        "manifest": manifest,
-        "missing": manifest.missing,
-        "notes": read_notes(directory),
-    })
+    let result = json!({ "directory": directory, "manifest": manifest.to_output() });
+    with_sentences(result, &stream_findings(manifest, directory))
 }
 
 fn stream_line(manifest: &Manifest, directory: &Path) -> String {

@@ -2,16 +2,21 @@
 
 use serde_json::json;
 
+use super::findings;
 use crate::cli::Extract;
 use crate::command::Outcome;
+use crate::command::conclusion::Conclusion;
+use crate::command::drill_backups::refuse_extraction_of_drill;
 use crate::command::offline::{read_store_keys, read_stream_config, run_with_progress};
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
-use crate::compat::backup_output::EXTRACT;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, ExtractOptions, extract, read_notes};
+use crate::command::output::{start_output, with_sentences};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{BackupFiles, ExtractOptions, extract};
 
 pub(crate) async fn run(options: Extract) -> Outcome {
     start_output(&options.output);
+    if !options.allow_drill_backup {
+        refuse_extraction_of_drill(&options.backup)?;
+    }
     let keys = read_store_keys(&options.keys, None)?;
     let extract_options = ExtractOptions {
         account: options.account.clone(),
@@ -20,22 +25,22 @@ pub(crate) async fn run(options: Extract) -> Outcome {
         file_storage: options.storage.is_some(),
         stopped: options.stopped,
     };
-    let (backup, data) = (options.backup, options.data_dir);
-    let notes = read_notes(&backup);
+    let (backup, data) = (options.backup.clone(), options.data_dir);
     let extracted = run_with_progress("extracting", options.output.no_progress, move |on_read| {
         let files = BackupFiles::open_with_keys(&backup, &keys)?;
         extract(&files, &data, &extract_options, Some(&on_read))
     })
     .await?;
+    let findings =
+        findings::of_backup(&options.backup, Some(&extracted.stream), &extracted.missing);
     let json = || {
-        json!({
+        let result = json!({
             "stream": extracted.stream,
             "directory": extracted.directory,
             "messages": extracted.messages,
             "consumers": extracted.consumers,
-            "missing": extracted.missing,
-            "notes": notes,
-        })
+        });
+        with_sentences(result, &findings)
     };
     let text = || {
         format!(
@@ -47,7 +52,5 @@ pub(crate) async fn run(options: Extract) -> Outcome {
             options.account
         )
     };
-    print_result(options.output.json, || EXTRACT.add_to(json()), text)?;
-    report_notes(&notes);
-    Ok(report_missing(&extracted.missing))
+    Conclusion::new(&findings, &options.allow.allowances()).print(&options.output, json, text)
 }

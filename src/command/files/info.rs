@@ -4,24 +4,24 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
+use super::findings;
+use super::verification::Verification;
 use crate::cli::{Info, Location, Repo, RepoList};
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::{read_store_keys, run_with_progress};
-use crate::command::output::{
-    print_result, report_missing, report_notes, start_output, with_notes,
-};
+use crate::command::output::start_output;
 use crate::command::saved::is_any_repository;
 use crate::command::{Outcome, repo};
-use crate::compat::backup_output;
-use crate::exit::Exit;
 use crate::model::quote_path;
 use crate::report::CollectedBackup;
 use crate::{report, ui};
-use lifeboat_archive::files::is_system_backup;
-use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, OfflineError, SystemFiles, backups_inside, inspect, inspect_account,
-    open_streams, read_notes, verify_system,
+use lifeboat_archive::internal::files::is_system_backup;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::offline::{
+    AccountFiles, AccountInfo, BackupFiles, OfflineError, SystemFiles, VerifyResult,
+    backups_inside, inspect, open_streams, verify_account, verify_system,
 };
-use lifeboat_archive::{Level, Severity};
+use lifeboat_archive::internal::{Level, Severity};
 
 pub(crate) async fn run(options: Info) -> Outcome {
     start_output(&options.output);
@@ -48,27 +48,28 @@ pub(crate) async fn run(options: Info) -> Outcome {
         0 => usize::MAX,
         subjects => subjects,
     };
-    let notes = read_notes(&options.backup);
-    let text = if options.output.json {
-        let info = serde_json::from_str(&report::info_json(&mut info, subjects)?)?;
-        serde_json::to_string_pretty(&with_notes(info, &notes))?
-    } else {
-        report::info_text(&info, subjects)
+    let result = match info.worst {
+        Some(Severity::Damage) => VerifyResult::Damaged,
+        Some(Severity::Missing) => VerifyResult::Incomplete,
+        Some(Severity::Note) | None => VerifyResult::Sound,
     };
-    ui::print(&text)?;
-    report_notes(&notes);
-    if info.defects > 0 {
-        ui::status(&format!(
-            "warning: the backup has {} defects; `lifeboat verify {}` lists them",
-            info.defects,
-            quote_path(&options.backup)
-        ));
+    let defects = format!(
+        "the backup has {} defects; `lifeboat verify {}` lists them",
+        info.defects,
+        quote_path(&options.backup)
+    );
+    let missing = (result == VerifyResult::Incomplete).then(|| defects.clone());
+    let verification = Verification {
+        result,
+        findings: findings::of_backup(&options.backup, info.stream.as_deref(), missing.as_slice()),
+        text: report::info_text(&info, subjects),
+        json: serde_json::from_str(&report::info_json(&mut info, subjects)?)?,
+    };
+    let exit = verification.print(&options.output, &options.allow)?;
+    if result == VerifyResult::Damaged {
+        ui::status(&format!("damaged: {defects}"));
     }
-    Ok(match info.worst {
-        Some(Severity::Damage) => Exit::Damaged,
-        Some(Severity::Missing) => Exit::Incomplete,
-        Some(Severity::Note) | None => Exit::Done,
-    })
+    Ok(exit)
 }
 
 async fn show_repository(options: &Info) -> Outcome {
@@ -89,12 +90,16 @@ async fn show_collection(options: &Info, paths: Vec<PathBuf>) -> Outcome {
     let read =
         move |_| Ok::<_, OfflineError>(Vec::from_iter(paths.into_iter().map(describe_backup)));
     let backups = run_with_progress("reading", options.output.no_progress, read).await?;
-    print_result(
-        options.output.json,
+    let unlisted = backups.iter().filter_map(|backup| {
+        let text = format!("{}: {}", backup.path.display(), backup.error.as_ref()?);
+        Some(Finding::new(topics::UNLISTED_BACKUP, text))
+    });
+    let findings: Findings = unlisted.collect();
+    Conclusion::new(&findings, &options.allow.allowances()).print(
+        &options.output,
         || json!({ "backups": backups }),
         || report::collection_text(&backups),
-    )?;
-    Ok(Exit::Done)
+    )
 }
 
 fn describe_backup(path: PathBuf) -> CollectedBackup {
@@ -138,41 +143,46 @@ fn add_content(backup: &mut CollectedBackup) -> Result<(), OfflineError> {
 
 async fn show_system(options: &Info) -> Outcome {
     let backup = SystemFiles::open(&options.backup)?;
-    let (record, notes) = (backup.record.clone(), read_notes(&options.backup));
+    let record = backup.record.clone();
     let verify = move |on_read| verify_system(&backup, Level::Content, Some(&on_read));
     let report = run_with_progress("reading", options.output.no_progress, verify).await?;
-    let mut json = with_notes(report::system_verification_json(&report), &notes);
-    json["began_at"] = json!(record.began_at);
-    print_result(
-        options.output.json,
-        || json,
-        || report::system_info_text(&report, &record),
-    )?;
-    report_notes(&notes);
-    Ok(report.result.into())
+    let mut verification = Verification {
+        result: report.result,
+        findings: findings::stored_remarks(&options.backup),
+        json: report::system_verification_json(&report),
+        text: report::system_info_text(&report, &record),
+    };
+    verification
+        .findings
+        .extend(findings::of_system_report(&report));
+    verification.json["began_at"] = json!(record.began_at);
+    verification.print(&options.output, &options.allow)
 }
 
 async fn show_account(options: &Info) -> Outcome {
-    let backup = options.backup.clone();
-    let info = run_with_progress("reading", options.output.no_progress, move |on_read| {
-        inspect_account(&AccountFiles::open(&backup)?, Some(&on_read))
+    let account = AccountFiles::open(&options.backup)?;
+    let (report, info) = run_with_progress("reading", options.output.no_progress, move |on_read| {
+        let report = verify_account(&account, Level::Content, Some(&on_read))?;
+        let info = AccountInfo::of(&account, &report);
+        Ok((report, info))
     })
     .await?;
-    let notes = read_notes(&options.backup);
-    print_result(
-        options.output.json,
-        || backup_output::account_info(with_notes(json!(info), &notes), &options.backup),
-        || report::account_text(&info),
-    )?;
-    report_notes(&notes);
+    let mut findings = findings::stored_remarks(&options.backup);
+    findings.extend(findings::of_account_report(&report));
+    if info.record.is_none() {
+        let text =
+            "without lifeboat-account.json, it is unknown whether the backup has all streams";
+        findings.add(topics::BACKUP_REMARK, text);
+    }
+    let verification = Verification {
+        result: info.result,
+        findings,
+        json: json!(info),
+        text: report::account_text(&info),
+    };
+    let exit = verification.print(&options.output, &options.allow)?;
     for damage in &info.damage {
         ui::status(&format!("damaged: {damage}"));
     }
-    if info.record.is_none() {
-        ui::status(
-            "warning: without lifeboat-account.json, it is unknown whether the backup has all streams",
-        );
-    }
-    let _exit_of_result = report_missing(&info.missing);
-    Ok(info.result.into())
+    Ok(exit)
 }

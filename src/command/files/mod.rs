@@ -3,6 +3,8 @@
 pub(super) mod cat;
 pub(super) mod convert;
 pub(super) mod extract;
+mod findings;
 pub(super) mod info;
 pub(super) mod salvage;
+mod verification;
 pub(super) mod verify;

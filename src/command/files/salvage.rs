@@ -1,15 +1,15 @@
 //! `salvage`: saves the intact messages of damaged stores and backups.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cli::Salvage;
 use crate::command::Outcome;
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::{read_store_keys, read_stream_config, run_with_progress};
-use crate::command::output::{print_result, start_output};
-use crate::exit::Exit;
+use crate::command::output::{start_output, with_sentences};
 use crate::report;
 use crate::report::tally::tally_json;
-use lifeboat_archive::offline::{SalvageOptions, salvage};
+use lifeboat_archive::internal::offline::{SalvageOptions, SalvageReport, salvage};
 
 pub(crate) async fn run(arguments: Salvage) -> Outcome {
     start_output(&arguments.output);
@@ -26,15 +26,25 @@ pub(crate) async fn run(arguments: Salvage) -> Outcome {
         salvage(&options, Some(&on_read))
     });
     let result = result.await?;
-    let missing = result.missing();
-    print_result(
-        arguments.output.json,
-        || json!({ "dry_run": arguments.dry_run, "streams": result.streams, "missing": missing, "skipped": result.skipped, "notes": result.notes, "tally": tally_json(&report::salvage_rows(&result)) }),
+    Conclusion::new(&result.all_findings(), &arguments.allow.allowances()).print(
+        &arguments.output,
+        || result_json(&result, arguments.dry_run),
         || report::salvage_text(&result, arguments.dry_run),
-    )?;
-    Ok(if missing.is_empty() {
-        Exit::Done
-    } else {
-        Exit::Incomplete
+    )
+}
+
+fn result_json(result: &SalvageReport, is_dry_run: bool) -> Value {
+    let streams = result.streams.iter();
+    let streams: Value = streams
+        .map(|stream| with_sentences(json!(stream), &stream.findings))
+        .collect();
+    let notes: Vec<_> = result.findings.iter().map(ToString::to_string).collect();
+    json!({
+        "dry_run": is_dry_run,
+        "streams": streams,
+        "missing": result.missing(),
+        "skipped": result.skipped,
+        "notes": notes,
+        "tally": tally_json(&report::salvage_rows(result)),
     })
 }

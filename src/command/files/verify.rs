@@ -1,17 +1,17 @@
 //! `verify`: lists the defects of a backup.
 
+use super::findings;
+use super::verification::Verification;
 use crate::cli::Verify;
 use crate::command::Outcome;
 use crate::command::offline::{read_store_keys, run_with_progress};
-use crate::command::output::{print_result, report_notes, start_output, with_notes};
-use crate::compat::backup_output::{VERIFY_ACCOUNT, VERIFY_STREAM};
+use crate::command::output::start_output;
 use crate::exit::Exit;
 use crate::{report, ui};
-use lifeboat_archive::Level;
-use lifeboat_archive::files::is_system_backup;
-use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, SystemFiles, VerifyResult, read_notes, verify, verify_account,
-    verify_system,
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::files::is_system_backup;
+use lifeboat_archive::internal::offline::{
+    AccountFiles, BackupFiles, SystemFiles, VerifyResult, verify, verify_account, verify_system,
 };
 
 pub(crate) async fn run(options: Verify) -> Outcome {
@@ -23,50 +23,43 @@ pub(crate) async fn run(options: Verify) -> Outcome {
     };
     let keys = read_store_keys(&options.keys, None)?;
     let (backup, no_progress) = (options.backup, options.output.no_progress);
-    let notes = read_notes(&backup);
-    let result = if is_system_backup(&backup) {
-        let verify =
-            move |on_read| verify_system(&SystemFiles::open(&backup)?, level, Some(&on_read));
-        let report = run_with_progress("verifying", no_progress, verify).await?;
-        let json = || with_notes(report::system_verification_json(&report), &notes);
-        print_result(options.output.json, json, || {
-            ui::wrap_prose(&report::system_verification_text(&report))
-        })?;
-        report.result
-    } else if AccountFiles::is_account(&backup) {
-        let report = run_with_progress("verifying", no_progress, move |on_read| {
-            verify_account(&AccountFiles::open(&backup)?, level, Some(&on_read))
-        })
-        .await?;
-        print_result(
-            options.output.json,
-            || {
-                VERIFY_ACCOUNT.add_to(with_notes(
-                    report::account_verification_json(&report),
-                    &notes,
-                ))
-            },
-            || ui::wrap_prose(&report::account_verification_text(&report)),
-        )?;
-        report.result
-    } else {
-        let report = run_with_progress("verifying", no_progress, move |on_read| {
-            verify(
+    let remarks = findings::stored_remarks(&backup);
+    let mut verification = run_with_progress("verifying", no_progress, move |on_read| {
+        let on_read = Some(&on_read);
+        Ok(if is_system_backup(&backup) {
+            let report = verify_system(&SystemFiles::open(&backup)?, level, on_read)?;
+            Verification {
+                result: report.result,
+                findings: findings::of_system_report(&report),
+                json: report::system_verification_json(&report),
+                text: report::system_verification_text(&report),
+            }
+        } else if AccountFiles::is_account(&backup) {
+            let report = verify_account(&AccountFiles::open(&backup)?, level, on_read)?;
+            Verification {
+                result: report.result,
+                findings: findings::of_account_report(&report),
+                json: report::account_verification_json(&report),
+                text: report::account_verification_text(&report),
+            }
+        } else {
+            let report = verify(
                 &BackupFiles::open_with_keys(&backup, &keys)?,
                 level,
-                Some(&on_read),
-            )
+                on_read,
+            )?;
+            Verification {
+                result: report.result,
+                findings: findings::of_stream_report(&report),
+                json: report::verification_json(&report),
+                text: report::verification_text(&report),
+            }
         })
-        .await?;
-        print_result(
-            options.output.json,
-            || VERIFY_STREAM.add_to(with_notes(report::verification_json(&report), &notes)),
-            || ui::wrap_prose(&report::verification_text(&report)),
-        )?;
-        report.result
-    };
-    report_notes(&notes);
-    Ok(result.into())
+    })
+    .await?;
+    verification.findings.extend(remarks);
+    verification.text = ui::wrap_prose(&verification.text);
+    verification.print(&options.output, &options.allow)
 }
 
 impl From<VerifyResult> for Exit {

@@ -15,7 +15,7 @@ use crate::exit::Exit;
 use crate::lab::{Response, RuntimeDir, serve};
 use crate::scenario::ScenarioRecorder;
 use crate::ui;
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 
 pub(crate) async fn run(options: LabServe) -> Outcome {
     // The lab has to survive the terminal that started it.

@@ -9,12 +9,11 @@ use super::control::status;
 use crate::cli::LabName;
 use crate::command::Outcome;
 use crate::command::output::print_result;
-use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::exit::Exit;
 use crate::lab::RuntimeDir;
 use crate::report::lab_text;
 use crate::ui::{self, TerminalFrame};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 const DRAW_INTERVAL: Duration = Duration::from_millis(500);
 const PRINT_INTERVAL: Duration = Duration::from_secs(1);
@@ -38,9 +37,9 @@ pub(crate) async fn run(lab: &LabName, watch: bool, json: bool) -> Outcome {
         if draw {
             frame.draw(&lab_text(&status));
         } else if json && watch {
-            ui::print(&lab_status_with_old_keys(&status)?.to_string())?;
+            ui::print(&serde_json::to_value(&status)?.to_string())?;
         } else if json {
-            ui::print(&format!("{:#}", lab_status_with_old_keys(&status)?))?;
+            ui::print(&format!("{:#}", serde_json::to_value(&status)?))?;
         } else {
             ui::print(&lab_text(&status))?;
         }

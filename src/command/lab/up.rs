@@ -1,13 +1,13 @@
 //! `lab up`: starts the background process of a lab, and prints its progress until the lab is ready.
 
 use std::ffi::{OsStr, OsString};
-use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Map, Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
@@ -18,15 +18,14 @@ use crate::command::drill::scenarios::report_old_words;
 use crate::command::drill::scenarios::{choose_server, find_server};
 use crate::command::output::print_result;
 use crate::command::{Failure, Outcome, interruption};
-use crate::compat::drill_data::documents::lab_status_with_old_keys;
 use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::lab::{LabStatus, Response, RuntimeDir};
 use crate::report::{RunsReport, lab_welcome};
-use crate::scenario::{Catalog, ScenarioRecorder};
+use crate::scenario::{Catalog, Document, ScenarioRecorder, load};
 use crate::spec::Diagnostic;
 use crate::ui;
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 
 const NODES: u8 = 3;
 const RATE: u32 = 100;
@@ -78,7 +77,7 @@ pub(crate) async fn run(options: LabUp) -> Outcome {
     };
     match outcome {
         Ok(status) => {
-            let document = lab_status_with_old_keys(&status)?;
+            let document = serde_json::to_value(&status)?;
             print_result(options.json, || document, || lab_welcome(&status))?;
             Ok(Exit::Done)
         }
@@ -91,100 +90,72 @@ pub(crate) async fn run(options: LabUp) -> Outcome {
 
 fn scenario(options: &LabUp) -> Result<(PathBuf, String), Failure> {
     if let Some(name) = &options.scenario {
-        let catalog = Catalog::for_arguments(&[name])?;
-        if let Ok(source) = catalog.find(name) {
-            report_old_words(&source.path, &source.scenario);
+        let (path, text) = Catalog::text_of(name)?;
+        if let Ok(scenario) = load(&path, &text) {
+            report_old_words(&path, &scenario);
         }
-        return Ok(catalog.find_text(name)?);
+        return Ok((path, text));
     }
-    let (regions, config) = (regions(options)?, config_fields(options)?);
-    let table = match &*config {
-        "" => String::new(),
-        fields => format!("[cluster]\n{fields}\n"),
-    };
-    let (nodes, cluster) = match &*regions {
-        [] => {
-            let nodes = options.nodes.unwrap_or(NODES);
-            (nodes, format!("[cluster]\n{config}nodes = {nodes}"))
-        }
-        [(_, nodes), ..] => {
-            let lines = regions.iter();
-            let lines =
-                lines.map(|(name, nodes)| format!("\n{} = {nodes}", toml::Value::from(*name)));
-            (
-                *nodes,
-                format!("{table}[cluster.regions]{}", lines.collect::<String>()),
-            )
-        }
-    };
-    let name = &options.serve.lab.name;
-    let mut text = format!(
-        "name = \"lab-{name}\"\nguarantee = \"lab\"\nabout = \"Recorded in a lab.\"\n\n{cluster}\n\n"
-    );
+    let regions = regions(options)?;
+    let first_region = regions.first();
+    let nodes = first_region.map_or(options.nodes.unwrap_or(NODES), |(_, nodes)| *nodes);
+    let mut streams = Vec::new();
     for stream in &options.stream {
         let (name, replicas) = match stream.split_once(':') {
             Some((name, replicas)) => (name, replicas.to_owned()),
             None => (stream.as_str(), REPLICAS.min(nodes).to_string()),
         };
-        if !matches!(replicas.parse::<u8>(), Ok(1..=5)) {
+        let Ok(replicas @ 1..=5) = replicas.parse::<u8>() else {
             let text = format!("--stream {stream}: `{replicas}` is not a number from 1 to 5");
             return Err(Failure::new(Exit::Usage, text));
-        }
-        let subject = format!("{name}.>");
-        let [name, subject] = [name, &subject].map(|text| toml::Value::from(text).to_string());
-        write!(
-            text,
-            "[[stream]]\nname = {name}\nsubjects = [{subject}]\nreplicas = {replicas}\n\
-             consumers = [\"reader\"]\n"
-        )?;
-        if let Some((region, _)) = regions.first() {
-            let region = toml::Value::from(*region);
-            writeln!(text, "config = {{ placement = {{ cluster = {region} }} }}")?;
-        }
-        text.push('\n');
+        };
+        streams.push(json!({
+            "name": name,
+            "subjects": [format!("{name}.>")],
+            "replicas": replicas,
+            "consumers": ["reader"],
+            "config": first_region.map(|(region, _)| json!({ "placement": { "cluster": region } })),
+        }));
     }
-    let rate = options.rate.unwrap_or(RATE);
-    let lost = options.lost.as_deref().unwrap_or("nothing");
-    write!(
-        text,
-        "[workload]\nrate = {rate}\n\n[expect]\nlost = \"{lost}\"\nmin_acknowledged = 1\n"
-    )?;
-    Ok((Path::new("lab up").to_owned(), text))
-}
-
-/// The fields of `[cluster]` for disks and a server configuration. Its path is absolute, because the recorded scenario can be
-/// saved anywhere.
-fn config_fields(options: &LabUp) -> Result<String, Failure> {
-    let mut fields = String::new();
-    if let Some(path) = &options.server_config {
-        let path = std::path::absolute(path)?.display().to_string();
-        writeln!(fields, "config = {}", toml::Value::from(path))?;
-    }
-    if options.disk_faults {
-        fields.push_str("disk_faults = true\n");
-    }
-    if let Some(interval) = &options.sync_interval {
-        writeln!(fields, "sync_interval = {}", toml::Value::from(&**interval))?;
-    }
-    if let Some(account) = &options.server_account {
-        writeln!(fields, "account = {}", toml::Value::from(&**account))?;
-    }
-    Ok(fields)
+    // The path is absolute, because the recorded scenario can be saved anywhere.
+    let config = options.server_config.as_ref().map(std::path::absolute);
+    let sizes = regions
+        .iter()
+        .map(|(name, nodes)| (name.to_string(), Value::from(*nodes)));
+    let file = Document::default().tables(&json!({
+        "name": format!("lab-{}", options.serve.lab.name),
+        "guarantee": "lab",
+        "about": "Recorded in a lab.",
+        "cluster": {
+            "config": config.transpose()?.map(|path| path.display().to_string()),
+            "disk_faults": options.disk_faults.then_some(true),
+            "sync_interval": options.sync_interval,
+            "account": options.server_account,
+            "nodes": regions.is_empty().then_some(nodes),
+            "regions": first_region.map(|_| sizes.collect::<Map<_, _>>()),
+        },
+        "stream": (!streams.is_empty()).then_some(streams),
+        "workload": { "rate": options.rate.unwrap_or(RATE) },
+        "expect": { "lost": options.lost.as_deref().unwrap_or("nothing"), "min_acknowledged": 1 },
+    }));
+    Ok((PathBuf::from("lab up"), file.into_text()))
 }
 
 /// The names of the regions, and their numbers of nodes.
 fn regions(options: &LabUp) -> Result<Vec<(&str, u8)>, Failure> {
-    let regions = options.regions.iter().map(|region| {
-        let parts = region.split_once(':');
-        let parts = parts.and_then(|(name, nodes)| Some((name, nodes.parse().ok()?)));
-        parts.ok_or_else(|| {
-            let text = format!(
-                "--regions {region}: expected a name and a number of nodes, such as east:3"
-            );
-            Failure::new(Exit::Usage, text)
-        })
-    });
-    regions.collect()
+    let mut regions = Vec::new();
+    for region in &options.regions {
+        let invalid = |reason| Failure::new(Exit::Usage, format!("--regions {region}: {reason}"));
+        let (name, nodes) = region
+            .split_once(':')
+            .and_then(|(name, nodes)| Some((name, nodes.parse().ok()?)))
+            .ok_or_else(|| invalid("expected a name and a number of nodes, such as east:3"))?;
+        if regions.iter().any(|(earlier, _)| *earlier == name) {
+            return Err(invalid("another region has this name"));
+        }
+        regions.push((name, nodes));
+    }
+    Ok(regions)
 }
 
 fn arguments(options: &LabUp) -> Vec<OsString> {

@@ -3,22 +3,26 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, stream};
-use lifeboat_repository::{Moment, PruneOptions, Repository, RepositoryError, VerifyReport};
+use lifeboat_repository::internal::{
+    Moment, PruneOptions, Purpose, Repository, RepositoryError, VerifyReport,
+};
 use serde_json::json;
 use time::OffsetDateTime;
 
 use crate::cli::{RepoExport, RepoList, RepoPrune, RepoVerify};
 use crate::command::Outcome;
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::run_with_progress;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::output::{print_result, start_output};
 use crate::command::repo_source::Exported;
 use crate::exit::Exit;
 use crate::report::{self, Listing};
 use crate::ui::{self, TransferProgress};
-use lifeboat_archive::Level;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{AccountFiles, VerifyResult, read_notes, verify_account};
-use lifeboat_engine::backup::Progress as _;
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Kind, topics};
+use lifeboat_archive::internal::offline::{AccountFiles, VerifyResult, read_notes, verify_account};
+use lifeboat_engine::internal::backup::Progress as _;
 
 /// The number of points that are read at the same time.
 const PARALLEL: usize = 8;
@@ -31,8 +35,11 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
     let catalog = repository.catalog().await?;
     let mut numbers = catalog.numbers().clone();
     if let Some(moment) = options.at.filter(|moment| *moment != Moment::Latest) {
-        let last = catalog.choose(Some(moment), &NameFilter::default()).await?;
-        numbers.remove_range(last.number + 1..);
+        let all = NameFilter::default();
+        let last = catalog
+            .choose_for(Purpose::Inspection, Some(moment), &all)
+            .await?;
+        numbers.remove_range(last.point.number + 1..);
     }
     let shown: Vec<u64> = numbers.iter().rev().take(options.limit as usize).collect();
     let mut listing = Listing {
@@ -111,7 +118,7 @@ pub(super) fn result_of(verified: &VerifyReport) -> VerifyResult {
 pub(super) async fn export(options: &RepoExport) -> Outcome {
     start_output(&options.output);
     let (names, directory) = (NameFilter::from(&options.names), options.directory.clone());
-    let exported = Exported::write(&options.source, &names, &directory).await?;
+    let exported = Exported::write(Purpose::Export, &options.source, &names, &directory).await?;
     let (notes, written) = (read_notes(&directory), directory.clone());
     let verified = run_with_progress("verifying", options.output.no_progress, move |on_read| {
         verify_account(
@@ -121,14 +128,14 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
         )
     });
     let verified = verified.await?;
-    let missing = &exported.export.missing;
-    print_result(
-        options.output.json,
+    let mut findings = exported.findings();
+    findings.add_all(topics::POINT_NOTE, &notes);
+    let missing = findings.texts(Kind::Incomplete);
+    let exit = Conclusion::new(&findings, &options.allow.allowances()).print(
+        &options.output,
         || json!({ "directory": directory, "point": exported.json(), "missing": missing, "notes": notes }),
         || format!("{}\nexported to {}", exported.text(), directory.display()),
     )?;
-    report_notes(&notes);
-    let exit = report_missing(missing);
     if verified.result == VerifyResult::Damaged {
         ui::status(&report::account_verification_text(&verified));
     }
@@ -141,7 +148,7 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
 pub(crate) async fn cut_off(
     repository: &Repository,
     keep: std::time::Duration,
-) -> lifeboat_repository::Result<Option<OffsetDateTime>> {
+) -> lifeboat_repository::internal::Result<Option<OffsetDateTime>> {
     let catalog = repository.catalog().await?;
     let newest = catalog
         .choose(Some(Moment::Latest), &NameFilter::default())
@@ -176,10 +183,12 @@ pub(super) async fn prune(options: &RepoPrune) -> Outcome {
     });
     prune.dry_run = options.dry_run;
     let summary = repository.prune(&prune).await?;
+    let allowances = options.allow.allowances();
+    let conclusion = Conclusion::new(&summary.findings, &allowances);
     print_result(
         options.json,
-        || report::prune_json(&summary, &prune),
+        || conclusion.add_to(report::prune_json(&summary, &prune)),
         || report::prune_text(&summary, &prune),
     )?;
-    Ok(Exit::Done)
+    Ok(conclusion.report())
 }

@@ -3,22 +3,27 @@
 use std::time::Duration;
 
 use bytesize::ByteSize;
-use lifeboat_repository::{PruneOptions, Repository, RepositoryError, SystemRepository};
+use lifeboat_repository::internal::{
+    PruneOptions, Purpose, Repository, RepositoryError, SystemRepository,
+};
 use serde_json::{Map, Value, json};
 
 use super::account::{cut_off_after, result_of};
 use super::totals::AccountPoints;
 use crate::cli::{RepoExport, RepoList, RepoPrune, RepoVerify};
+use crate::command::conclusion::Conclusion;
 use crate::command::offline::run_with_progress;
-use crate::command::output::{print_result, report_missing, report_notes};
+use crate::command::output::print_result;
 use crate::command::repo_place::open_system;
 use crate::command::repo_source::export_system;
 use crate::command::{Failure, Outcome, worst_exit};
 use crate::exit::Exit;
 use crate::{report, ui};
-use lifeboat_archive::Level;
-use lifeboat_archive::model::{NameFilter, SystemFilter, count};
-use lifeboat_archive::offline::{SystemFiles, VerifyResult, read_notes, verify_system};
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter, count};
+use lifeboat_archive::internal::offline::{SystemFiles, VerifyResult, read_notes, verify_system};
 
 pub(super) async fn list(options: &RepoList) -> Outcome {
     let repository = open_system(&options.location.repo).await?;
@@ -77,11 +82,9 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
 pub(super) async fn verify(options: &RepoVerify) -> Outcome {
     let repository = open_system(&options.location.repo).await?;
     let (mut damage, newest) = (repository.verify().await?, repository.choose(None).await?);
-    let (mut exits, mut lines, mut accounts) = (
-        vec![report_missing(&newest.record.missing)],
-        Vec::new(),
-        Map::new(),
-    );
+    let lacks = findings_of(&newest.record.missing, &[]);
+    let mut exits = vec![Conclusion::new(&lacks, &Allowances::default()).report()];
+    let (mut lines, mut accounts) = (Vec::new(), Map::new());
     for (id, name, location) in repository.accounts(&newest) {
         let verifying = async {
             let account = Repository::open(&location).await?;
@@ -128,6 +131,7 @@ pub(super) async fn verify(options: &RepoVerify) -> Outcome {
 pub(super) async fn export(options: &RepoExport) -> Outcome {
     let directory = &options.directory;
     let export = export_system(
+        Purpose::Export,
         &options.source,
         &NameFilter::from(&options.names).into(),
         directory,
@@ -137,20 +141,19 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
     let verify = move |on_read| verify_system(&backup, Level::Content, Some(&on_read));
     let verified = run_with_progress("verifying", options.output.no_progress, verify).await?;
     let point = report::system_point_json(&export.point);
-    let json = || json!({ "directory": directory, "point": point, "missing": export.missing, "notes": notes });
-    print_result(options.output.json, json, || {
-        format!("exported to {}", directory.display())
-    })?;
-    report_notes(&notes);
+    let mut findings = export.missing.clone();
+    findings.add_all(topics::POINT_NOTE, &notes);
+    let missing = findings.texts(Kind::Incomplete);
+    let exit = Conclusion::new(&findings, &options.allow.allowances()).print(
+        &options.output,
+        || json!({ "directory": directory, "point": point, "missing": missing, "notes": notes }),
+        || format!("exported to {}", directory.display()),
+    )?;
     if verified.result == VerifyResult::Damaged {
         ui::status(&report::system_verification_text(&verified));
     }
-    let exits = [report_missing(&export.missing), verified.result.into()];
-    Ok(worst_exit(
-        exits
-            .into_iter()
-            .chain(export.is_damaged.then_some(Exit::Damaged)),
-    ))
+    let is_damaged = export.is_damaged || verified.result == VerifyResult::Damaged;
+    Ok(if is_damaged { Exit::Damaged } else { exit })
 }
 
 /// What a prune of a system has removed.
@@ -158,6 +161,7 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
 pub(crate) struct Pruned {
     pub(crate) points: usize,
     pub(crate) lines: Vec<String>,
+    pub(crate) findings: Findings,
     accounts: Map<String, Value>,
     /// The first account that has failed. It does not stop the others.
     pub(crate) failure: Option<Failure>,
@@ -204,6 +208,12 @@ pub(crate) async fn prune_system(
                 pruned
                     .accounts
                     .insert(name.to_owned(), report::prune_json(&summary, &options));
+                pruned.findings.extend(
+                    summary
+                        .findings
+                        .into_iter()
+                        .map(|finding| finding.in_account(name)),
+                );
             }
             Err(failure) => {
                 pruned.failure = pruned.failure.or(Some(Failure::new(
@@ -228,10 +238,16 @@ pub(super) async fn prune(arguments: &RepoPrune) -> Outcome {
     };
     let forget = forget.has_patterns().then(|| forget.into());
     let pruned = prune_system(&repository, arguments.keep, forget.as_ref(), &options).await?;
+    let allowances = arguments.allow.allowances();
+    let conclusion = Conclusion::new(&pruned.findings, &allowances);
     print_result(
         arguments.json,
-        || json!({ "removed_points": pruned.points, "accounts": pruned.accounts }),
+        || {
+            conclusion
+                .add_to(json!({ "removed_points": pruned.points, "accounts": pruned.accounts }))
+        },
         || pruned.lines.join("\n"),
     )?;
-    pruned.failure.map_or(Ok(Exit::Done), Err)
+    let exit = conclusion.report();
+    pruned.failure.map_or(Ok(exit), Err)
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use lifeboat_repository::{
+use lifeboat_repository::internal::{
     Catalog, Point, Repository, RepositoryError, SystemPoint, SystemRepository,
 };
 
-use lifeboat_engine::backup::for_each_account;
+use lifeboat_engine::internal::backup::for_each_account;
 
 #[derive(Default)]
 pub(super) struct Totals {

@@ -5,29 +5,31 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt as _;
 
 use super::permissions::{permissions_to_grant, report_denial, report_permissions};
+use super::replaced_streams::ReplacedStreams;
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
+use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
-use crate::command::output::{print_result, report_missing, start_output};
+use crate::command::output::{print_result, start_output};
 use crate::command::repo_source::Source;
 use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, unless, worst_exit};
-use crate::compat::backup_output::{ACCOUNT_PLAN, RESTORE_ACCOUNT};
+
 use crate::exit::Exit;
 use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, fold_equal,
 };
 use crate::ui::{self, AccountBars};
-use lifeboat_engine::backup::{
-    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists, RestorePlan,
-    SurvivingCopies, plan_account_with, plan_lost_streams, restore_account,
+use lifeboat_engine::internal::backup::{
+    AccountPlan, AccountRestoreOptions, AccountRestoreSummary, BackupError, IfExists,
+    SurvivingCopies, plan_account, plan_lost_streams, restore_account,
 };
 
 pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     let can_draw = start_output(&options.output);
-    let newer_messages = stream::newer_messages_of(&options.restore)?;
+    stream::check_keep_newer(&options.restore)?;
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
     let connection = connect::open(&options.connect).await?;
@@ -38,7 +40,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         all_or_nothing: options.all_or_nothing,
     };
     let source = tokio::select! {
-        source = Source::of_account(options.directory.as_deref(), &options.source, &account.names) => source?,
+        source = Source::of_account_for(stream::purpose_of(&options.restore), options.directory.as_deref(), &options.source, &account.names) => source?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
     refuse_backup_of_drill(&source, &connection, &options.restore.drill_backup).await?;
@@ -53,44 +55,47 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         };
         plan_lost_streams(&connection, &source.path, &account, copies)
     } else {
-        plan_account_with(&connection, &source.path, &account, newer_messages)
+        plan_account(&connection, &source.path, &account)
     };
-    let plan = tokio::select! {
+    let mut plan = tokio::select! {
         plan = planning => plan.inspect_err(|error| report_denial(&connection, error))?,
         () = stop.clone() => return Err(BackupError::Interrupted.into()),
     };
+    plan.findings
+        .extend(source.findings_beside(&connection).await?);
     report_permissions(permissions_to_grant(&plan, options.restore.dry_run));
     if options.restore.dry_run {
-        return dry_run((&plan, &source), &account, &options.output).map(|exit| source.exit(exit));
+        return dry_run(&plan, &source, &account, &options.output).map(|exit| source.exit(exit));
     }
     (plan.check(account.all_or_nothing)).map_err(|error| refuse(&plan, error, &options.output))?;
-    for note in &plan.notes {
-        ui::status(&format!("warning: {note}"));
-    }
+
+    let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
     let bars = AccountBars::new(can_draw);
     let (repairs, backups) = (Repairs::begin(&source), plan.backups());
     let restore = restore_account(&connection, plan, &account, &bars, stop.clone());
     let summary = supervise_restore(&connection, account.stream.if_exists, restore).await;
     bars.clear();
-    let summary = summary?;
+    let mut summary = summary?;
 
     let mut rows = Vec::new();
     if options.restore.ends_with_tally() {
         let counter = repairs.in_account(&connection);
         rows = unless(stop, counter.count_account(&summary, &backups).map(Ok)).await?;
     }
-    print_result(
-        options.output.json,
-        || {
-            with_tally_json(
-                source.add_to(RESTORE_ACCOUNT.add_to(account_restore_json(&summary))),
-                &rows,
-            )
-        },
-        || with_tally_text(account_restore_text(&summary), &rows),
-    )?;
+    replaced
+        .protect(summary.replaced_backups_mut().collect())
+        .await?;
+    let findings = summary.all_findings();
+    let exit = Conclusion::new(&findings, &account.stream.allowances)
+        .folded()
+        .print(
+            &options.output,
+            || with_tally_json(source.add_to(account_restore_json(&summary)), &rows),
+            || with_tally_text(account_restore_text(&summary), &rows),
+        )?;
     Ok(source.exit(worst_exit([
-        report_summary("", &summary),
+        exit,
+        report_failures("", &summary),
         exit_of_tally(&rows),
     ])))
 }
@@ -107,17 +112,8 @@ fn refuse(plan: &AccountPlan, error: BackupError, output: &Output) -> Failure {
     Failure::new(exit_of_refusal(plan), short_refusal(plan, error, output))
 }
 
-/// Prints the notes and the failures of a restore, each after a prefix. Returns the exit code.
-pub(super) fn report_summary(prefix: &str, summary: &AccountRestoreSummary) -> Exit {
-    let mut missing = Vec::from_iter(summary.missing.iter().map(|part| format!("{prefix}{part}")));
-    for (name, stream) in &summary.restored {
-        for note in &stream.notes {
-            ui::status(&format!("note: {prefix}{name}: {note}"));
-        }
-        let parts = stream.missing.iter();
-        missing.extend(parts.map(|part| format!("{prefix}stream {name}: {part}")));
-    }
-    let incomplete = report_missing(&missing);
+/// Prints the streams that were not restored, each after a prefix. Returns the exit code.
+pub(super) fn report_failures(prefix: &str, summary: &AccountRestoreSummary) -> Exit {
     for (name, error) in summary.not_restorable.iter().chain(&summary.failed) {
         let label = if error.is_comparison_incomplete() {
             "not compared"
@@ -127,7 +123,7 @@ pub(super) fn report_summary(prefix: &str, summary: &AccountRestoreSummary) -> E
         ui::status(&format!("{label}: {prefix}{name}: {error}"));
     }
     let failed = summary.failed.values().map(exit_of_backup);
-    let exits = failed.chain([incomplete, exit_of_not_restorable(&summary.not_restorable)]);
+    let exits = failed.chain([exit_of_not_restorable(&summary.not_restorable)]);
     worst_exit(exits)
 }
 
@@ -149,6 +145,7 @@ fn short_refusal(plan: &AccountPlan, error: BackupError, output: &Output) -> Bac
         return error;
     }
     let mut reasons = plan.exceeded_limits.clone();
+    reasons.extend(plan.refused_harms());
     reasons.push(format!(
         "{} streams can't be restored, for the reasons above",
         plan.not_restorable.len()
@@ -163,11 +160,14 @@ fn exit_of_refusal(plan: &AccountPlan) -> Exit {
 
 /// Prints the plan. Returns the exit code that the restore would have.
 fn dry_run(
-    (plan, source): (&AccountPlan, &Source),
+    plan: &AccountPlan,
+    source: &Source,
     options: &AccountRestoreOptions,
     output: &Output,
 ) -> Outcome {
     let error = plan.check(options.all_or_nothing).err();
+    let findings = plan.all_findings();
+    let conclusion = Conclusion::new(&findings, &options.stream.allowances);
     let json = || {
         let mut result = account_plan_json(plan);
         result["error"] = error.as_ref().map(ToString::to_string).into();
@@ -175,25 +175,15 @@ fn dry_run(
     };
     print_result(
         output.json,
-        || source.add_to(ACCOUNT_PLAN.add_to(json())),
+        || conclusion.add_to(source.add_to(json())),
         || ui::wrap_prose(&account_plan_text(plan, ui::detail())),
     )?;
     if let Some(error) = error {
         ui::status(&format!("error: {}", short_refusal(plan, error, output)));
         return Ok(exit_of_refusal(plan));
     }
-    Ok(exit_of_plan(plan))
-}
-
-pub(super) fn exit_of_plan(plan: &AccountPlan) -> Exit {
-    let is_complete =
-        plan.missing.is_empty() && plan.streams().all(|stream| stream.missing.is_empty());
-    let exit = if !is_complete {
-        Exit::Incomplete
-    } else if plan.streams().all(RestorePlan::can_be_compared) {
-        Exit::Done
-    } else {
-        Exit::Inconclusive
-    };
-    worst_exit([exit, exit_of_not_restorable(&plan.not_restorable)])
+    Ok(worst_exit([
+        conclusion.exit(),
+        exit_of_not_restorable(&plan.not_restorable),
+    ]))
 }

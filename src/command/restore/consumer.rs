@@ -3,20 +3,24 @@
 use std::path::PathBuf;
 
 use futures_util::FutureExt as _;
-use lifeboat_repository::Moment;
+use lifeboat_repository::internal::{Moment, Purpose};
 
+use super::replaced_streams::ReplacedStreams;
 use super::stream::if_exists_of;
 use crate::cli::{FromRepo, RestoreConsumer};
+use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::other_account::refuse_other_account;
+use crate::command::output::start_output;
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;
-use crate::report::consumer_text;
+use crate::report::{consumer_json, consumer_text};
 use crate::ui::TransferProgress;
-use lifeboat_engine::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::finding::{Kind, topics};
+use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
+use lifeboat_engine::internal::jetstream::Connection;
 
 struct Planned {
     connection: Connection,
@@ -31,10 +35,12 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
     let Planned {
         connection,
         mut plan,
-        keep_old,
+        mut keep_old,
     } = unless(interruption(), plan(&arguments)).await?;
-    if !plan.obstacles.is_empty() {
-        let reasons = plan.obstacles.join("; ");
+    let allowances = arguments.allow.allowances();
+    let refusals = allowances.refusals(&plan.findings);
+    if !refusals.is_empty() {
+        let reasons = refusals.join("; ");
         let text = format!(
             "consumer {} of stream {} is not restored: {reasons}",
             plan.consumer, plan.stream
@@ -45,28 +51,38 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
     match &plan.reload {
         _ if arguments.dry_run => {}
         Some(reload) => {
+            let replaced =
+                ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
             let progress = TransferProgress::new(can_draw);
-            let restore = reload.execute(&connection, &keep_old, &progress, interruption().boxed());
+            let restore = reload.execute(
+                &connection,
+                &keep_old,
+                &allowances,
+                &progress,
+                interruption().boxed(),
+            );
             let summary = supervise_restore(&connection, IfExists::Replace, restore).await;
             progress.clear();
-            plan.missing.extend(summary?.missing);
-            plan.notes.push(format!(
-                "the stream was saved to {} before",
-                keep_old.display()
-            ));
+            let lacks = summary?.findings.into_iter();
+            replaced.protect(vec![&mut keep_old]).await?;
+            plan.findings
+                .extend(lacks.filter(|finding| finding.kind() != Kind::Information));
+            plan.findings.add(
+                topics::REPLACEMENT,
+                format!("the stream was saved to {} before", keep_old.display()),
+            );
         }
         None => {
             let notes = plan.execute(&connection).await?;
-            plan.notes.extend(notes);
+            plan.findings.add_all(topics::ADAPTED_SETTINGS, notes);
         }
     }
-    print_result(
-        arguments.output.json,
-        || &plan,
+    let findings = plan.findings.clone().of_stream(&plan.stream);
+    Conclusion::new(&findings, &allowances).print(
+        &arguments.output,
+        || consumer_json(&plan),
         || consumer_text(&plan, arguments.dry_run),
-    )?;
-    report_notes(&plan.notes);
-    Ok(report_missing(&plan.missing))
+    )
 }
 
 async fn plan(arguments: &RestoreConsumer) -> Result<Planned, Failure> {
@@ -77,8 +93,9 @@ async fn plan(arguments: &RestoreConsumer) -> Result<Planned, Failure> {
         at: arguments.source.at.or(default),
         ..arguments.source.clone()
     };
-    let source = Source::of_stream(&arguments.stream, &from).await?;
+    let source = Source::of_stream_for(Purpose::Inspection, &arguments.stream, &from).await?;
     refuse_backup_of_drill(&source, &connection, &arguments.drill_backup).await?;
+    refuse_other_account(&source, &connection, &arguments.allow.allowances()).await?;
     source.announce(false)?;
 
     let request = ConsumerRequest {

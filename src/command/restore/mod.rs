@@ -3,6 +3,7 @@
 pub(super) mod account;
 pub(super) mod consumer;
 mod permissions;
+pub(super) mod replaced_streams;
 pub(super) mod stream;
 pub(super) mod system;
 pub(super) mod test;

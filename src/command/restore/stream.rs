@@ -3,56 +3,65 @@
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
+use lifeboat_repository::internal::Purpose;
 
 use super::permissions::{report_denial, report_permissions};
-use crate::cli::{OverrideArgs, RestoreArgs, RestoreStream};
+use super::replaced_streams::ReplacedStreams;
+use crate::cli::{Output, OverrideArgs, RestoreArgs, RestoreStream};
 use crate::command::beside::Alternative;
+use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
-use crate::command::output::{print_result, report_missing, start_output};
+use crate::command::output::{print_result, start_output};
 use crate::command::repo_source::Source;
-use crate::command::tally::{Repairs, exit_of_tally};
+use crate::command::tally::{Counter, Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, interruption, unless, worst_exit};
-use crate::compat::backup_output::{RESTORE_STREAM, STREAM_PLAN};
 use crate::exit::Exit;
 use crate::report::tally::{TallyRow, with_tally_json, with_tally_text};
 use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
-use lifeboat_engine::backup::{
-    BackupError, IfExists, NewerMessages, Overrides, Progress as _, RestoreOptions, RestorePlan,
-    RestoreSummary, parse_setting, plan_restore_with, restore_as_planned,
+use lifeboat_archive::internal::model::finding::Allowances;
+use lifeboat_engine::internal::backup::{
+    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, RestoreOptions, RestorePlan,
+    RestoreSummary, StreamBackup, parse_setting, plan_restore, restore_as_planned,
 };
-use lifeboat_engine::jetstream::{Connection, RestoreTuning};
+use lifeboat_engine::internal::jetstream::{Connection, RestoreTuning};
+
+const RENAMED_BUCKET: &str = "a renamed bucket has other subjects, so its messages can't be compared; pass --no-tally to accept that";
+
+/// What a restore needs before its plan.
+struct Restoration {
+    connection: Connection,
+    source: Source,
+    restore_options: RestoreOptions,
+}
 
 pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let can_draw = start_output(&options.output);
-    let newer_messages = newer_messages_of(&options.restore)?;
-    let config = read_stream_config(options.config.as_deref())?;
+    check_keep_newer(&options.restore)?;
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
-    let connection = connect::open(&options.connect).await?;
-    let mut restore_options = restore_options(&connection, &options.restore)?;
-    restore_options.overrides.config = config;
-    restore_options.overrides.rename = options.rename;
-    let opening = Source::of_stream(&options.directory, &options.source);
-    let source = unless(stop.clone(), opening).await?;
-    refuse_backup_of_drill(&source, &connection, &options.restore.drill_backup).await?;
-    restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
-    source.announce(options.restore.dry_run && !options.output.json)?;
+    let Restoration {
+        connection,
+        source,
+        restore_options,
+    } = open(&options, stop.clone()).await?;
     let (began, repairs) = (Instant::now(), Repairs::begin(&source));
     let progress = TransferProgress::new(can_draw && !options.restore.dry_run);
     if !options.restore.dry_run {
         progress.phase("reading", None);
     }
     let planned = tokio::select! {
-        planned = plan_restore_with(&connection, &source.path, &restore_options, newer_messages) => planned,
+        planned = plan_restore(&connection, &source.path, &restore_options) => planned,
         () = stop.clone() => Err(BackupError::Interrupted),
     };
-    let (backup, plan) = planned.inspect_err(|error| {
+    let (backup, mut plan) = planned.inspect_err(|error| {
         progress.clear();
         report_denial(&connection, error);
     })?;
+    plan.findings
+        .extend(source.findings_beside(&connection).await?);
     let alternative = Alternative {
         connection: &connection,
         argument: &options.directory,
@@ -66,9 +75,10 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         report_way_out(&connection, &plan, &error, alternative);
     }
     if options.restore.dry_run {
-        return print_plan(&plan, &source, options.output.json);
+        return print_plan(&plan, &source, &restore_options.allowances, &options.output);
     }
     plan.check()?;
+    let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
     let restore = restore_as_planned(
         &connection,
         &backup,
@@ -88,12 +98,50 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     summary.elapsed = began.elapsed();
 
     let mut rows = Vec::new();
-    if options.restore.ends_with_tally() && !is_renamed_bucket(backup.stream(), &summary.stream) {
-        let counter = repairs.in_account(&connection);
-        let counting = counter.count_restore(&summary, &source.path);
+    if options.restore.ends_with_tally() {
+        let counting = count(repairs.in_account(&connection), &summary, &backup, &source);
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
-    print_summary(&summary, &rows, &source, options.output.json)
+    let directories = summary.replaced_backup.iter_mut().collect();
+    replaced.protect(directories).await?;
+    let allowances = &restore_options.allowances;
+    print_summary(&summary, &rows, &source, allowances, &options.output)
+}
+
+async fn count(
+    counter: Counter<'_>,
+    summary: &RestoreSummary,
+    backup: &StreamBackup,
+    source: &Source,
+) -> TallyRow {
+    if is_renamed_bucket(backup.stream(), &summary.stream) {
+        let count = Count::Failed(String::from(RENAMED_BUCKET));
+        return TallyRow::new(summary.stream.clone(), count, |_| None);
+    }
+    counter.count_restore(summary, &source.path).await
+}
+
+/// Connects, and opens the backup.
+async fn open(
+    options: &RestoreStream,
+    stop: impl Future<Output = ()>,
+) -> Result<Restoration, Failure> {
+    let config = read_stream_config(options.config.as_deref())?;
+    let connection = connect::open(&options.connect).await?;
+    let mut restore_options = restore_options(&connection, &options.restore)?;
+    restore_options.overrides.config = config;
+    restore_options.overrides.rename.clone_from(&options.rename);
+    let purpose = purpose_of(&options.restore);
+    let opening = Source::of_stream_for(purpose, &options.directory, &options.source);
+    let source = unless(stop, opening).await?;
+    refuse_backup_of_drill(&source, &connection, &options.restore.drill_backup).await?;
+    restore_options.keep_old = source.keep_old(options.restore.keep_old.as_deref());
+    source.announce(options.restore.dry_run && !options.output.json)?;
+    Ok(Restoration {
+        connection,
+        source,
+        restore_options,
+    })
 }
 
 /// Such a bucket has other subjects, so a tally would recognize none of its messages.
@@ -108,15 +156,19 @@ fn print_summary(
     summary: &RestoreSummary,
     rows: &[TallyRow],
     source: &Source,
-    is_json: bool,
+    allowances: &Allowances,
+    output: &Output,
 ) -> Outcome {
-    let json = || source.add_to(RESTORE_STREAM.add_to(restore_json(summary)));
-    print_result(
-        is_json,
-        || with_tally_json(json(), rows),
+    let findings = summary.findings.clone().of_stream(&summary.stream);
+    let exit = Conclusion::new(&findings, allowances).print(
+        output,
+        || with_tally_json(source.add_to(restore_json(summary)), rows),
         || with_tally_text(restore_text(summary), rows),
     )?;
-    Ok(worst_exit([report_summary(summary), exit_of_tally(rows)]))
+    if !summary.sealed {
+        ui::status("warning: the backup has no manifest, so it may be incomplete");
+    }
+    Ok(worst_exit([exit, exit_of_tally(rows)]))
 }
 
 fn report_way_out(
@@ -132,24 +184,21 @@ fn report_way_out(
     }
 }
 
-fn print_plan(plan: &RestorePlan, source: &Source, is_json: bool) -> Outcome {
+/// Prints a plan. Returns the exit code that the restore would have.
+fn print_plan(
+    plan: &RestorePlan,
+    source: &Source,
+    allowances: &Allowances,
+    output: &Output,
+) -> Outcome {
+    let findings = plan.findings.clone().of_stream(&plan.stream);
+    let conclusion = Conclusion::new(&findings, allowances);
     print_result(
-        is_json,
-        || source.add_to(STREAM_PLAN.add_to(plan_json(plan))),
+        output.json,
+        || conclusion.add_to(source.add_to(plan_json(plan))),
         || ui::wrap_prose(&plan_text(plan, ui::detail())),
     )?;
-    Ok(plan_exit(plan))
-}
-
-/// Prints the notes of a restore and what it lacks. Returns the exit code.
-fn report_summary(summary: &RestoreSummary) -> Exit {
-    if !summary.sealed {
-        ui::status("warning: the backup has no manifest, so it may be incomplete");
-    }
-    for note in &summary.notes {
-        ui::status(&format!("note: {}: {note}", summary.stream));
-    }
-    report_missing(&summary.missing)
+    Ok(plan.check().map_or(Exit::Refused, |()| conclusion.exit()))
 }
 
 pub(super) fn if_exists_of(action: &str) -> IfExists {
@@ -160,15 +209,22 @@ pub(super) fn if_exists_of(action: &str) -> IfExists {
     }
 }
 
-pub(super) fn newer_messages_of(args: &RestoreArgs) -> Result<NewerMessages, Failure> {
-    match (args.keep_newer, if_exists_of(&args.if_exists)) {
-        (false, _) => Ok(NewerMessages::Leave),
-        (true, IfExists::Replace) => Ok(NewerMessages::Keep),
-        (true, IfExists::Fail | IfExists::Skip) => Err(Failure::new(
+pub(super) fn purpose_of(args: &RestoreArgs) -> Purpose {
+    if args.keep_newer {
+        Purpose::Repair
+    } else {
+        Purpose::Restore
+    }
+}
+
+pub(super) fn check_keep_newer(args: &RestoreArgs) -> Result<(), Failure> {
+    if args.keep_newer && if_exists_of(&args.if_exists) != IfExists::Replace {
+        return Err(Failure::new(
             Exit::Usage,
             "--keep-newer requires --if-exists replace",
-        )),
+        ));
     }
+    Ok(())
 }
 
 pub(crate) fn restore_options(
@@ -182,12 +238,14 @@ pub(crate) fn restore_options(
             ..overrides(&args.overrides)?
         },
         if_exists: if_exists_of(&args.if_exists),
+        keep_newer: args.keep_newer.then(KeepNewer::default),
         every_replica: !args.overrides.compare_leader,
         keep_old: args.keep_old.clone(),
         tuning: args.chunk_size.map(|chunk_bytes| RestoreTuning {
             chunk_bytes,
             ..RestoreTuning::for_connection(connection)
         }),
+        allowances: args.allow.allowances(),
     })
 }
 
@@ -202,17 +260,4 @@ pub(crate) fn overrides(args: &OverrideArgs) -> Result<Overrides, Failure> {
         set: settings.collect::<Result<_, _>>()?,
         ..Overrides::default()
     })
-}
-
-/// Returns the exit code that the restore would have.
-fn plan_exit(plan: &RestorePlan) -> Exit {
-    if plan.check().is_err() {
-        Exit::Refused
-    } else if !plan.missing.is_empty() {
-        Exit::Incomplete
-    } else if plan.can_be_compared() {
-        Exit::Done
-    } else {
-        Exit::Inconclusive
-    }
 }

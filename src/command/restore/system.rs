@@ -6,13 +6,15 @@ use std::path::PathBuf;
 use futures_util::FutureExt as _;
 use glob::Pattern;
 
-use super::account::{exit_of_not_restorable, exit_of_plan, report_summary};
+use super::account::{exit_of_not_restorable, report_failures};
 use super::permissions::{permissions_to_grant, report_permissions};
-use super::stream::{newer_messages_of, restore_options};
+use super::replaced_streams::ReplacedStreams;
+use super::stream::{check_keep_newer, restore_options};
 use crate::cli::RestoreSystem;
+use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
-use crate::command::output::{print_result, report_missing, report_notes, start_output};
+use crate::command::output::{print_result, start_output};
 use crate::command::repo_source::Source;
 use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, interruption, unless, worst_exit};
@@ -20,19 +22,19 @@ use crate::exit::Exit;
 use crate::report::tally::{TallyRow, with_tally_json, with_tally_text};
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::offline::{SystemFiles, SystemRecord};
-use lifeboat_engine::backup::{BackupError, Count, IfExists, MissingPermissions};
-use lifeboat_engine::system::{
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::offline::{SystemFiles, SystemRecord};
+use lifeboat_engine::internal::backup::{
+    AccountRestoreSummary, BackupError, Count, IfExists, MissingPermissions,
+};
+use lifeboat_engine::internal::system::{
     Logins, SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
     restore_system,
 };
 
 pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
-    let (can_draw, as_json, stop) = (
-        start_output(&arguments.output),
-        arguments.output.json,
-        interruption().shared(),
-    );
+    let can_draw = start_output(&arguments.output);
+    let stop = interruption().shared();
     let planning = async {
         let (system, logins) = arguments.connect.open().await?;
         let (options, source) = open_source(&arguments, &system).await?;
@@ -49,21 +51,13 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     if options.only_jwts {
         record.ignore_lacks_of(|_, account| account.jwt.is_some());
     }
-    report_notes(&record.notes);
-    report_permissions(missing_permissions(&plan, arguments.restore.dry_run));
-    let (checked, expected) = (plan.check(options.all_or_nothing), expected_exit(&plan));
+    let allowances = &options.stream.allowances;
+    let expected = check_plan(&arguments, &options, &plan, &record, &source)?;
     if arguments.restore.dry_run {
-        let json = || source.add_to(system_plan_json(&plan, &record, checked.as_ref().err()));
-        print_result(as_json, json, || {
-            ui::wrap_prose(&system_plan_text(&plan, ui::detail()))
-        })?;
+        Conclusion::new(&findings_of_backup(&record, &source), allowances).report();
+        return Ok(source.exit(expected));
     }
-    checked.map_err(|error| {
-        Failure::new(worst_exit([Exit::Refused, expected]), reword(error).error)
-    })?;
-    if arguments.restore.dry_run {
-        return Ok(source.exit(worst_exit([expected, report_missing(&record.missing)])));
-    }
+    let replaced = ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
     let bars = AccountBars::new(can_draw);
     let repair = SystemRepair::begin(&source, &plan, &record);
     let summary = supervise_restore(
@@ -73,20 +67,56 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     )
     .await;
     bars.clear();
-    let summary = summary
+    let mut summary = summary
         .inspect_err(|_| ui::status("what was restored or pushed so far stays; --resume continues"))
         .map_err(reword)?;
     let mut rows = Vec::new();
     if arguments.restore.ends_with_tally() {
         rows = unless(stop, repair.count(&system, &logins, &summary).map(Ok)).await?;
     }
-    print_result(
-        as_json,
-        || with_tally_json(source.add_to(system_restore_json(&summary, &record)), &rows),
-        || with_tally_text(system_restore_text(&summary), &rows),
-    )?;
-    let exit = report_accounts(&summary, &record.missing);
-    Ok(source.exit(worst_exit([exit, exit_of_tally(&rows)])))
+    let accounts = summary.accounts.values_mut();
+    let directories = accounts.flat_map(AccountRestoreSummary::replaced_backups_mut);
+    replaced.protect(directories.collect()).await?;
+    let mut findings = findings_of_backup(&record, &source);
+    for (name, account) in &summary.accounts {
+        findings.extend(account.all_findings().in_account(name));
+    }
+    let conclusion = Conclusion::new(&findings, allowances).folded();
+    let json = || with_tally_json(source.add_to(system_restore_json(&summary, &record)), &rows);
+    let text = || with_tally_text(system_restore_text(&summary), &rows);
+    let exit = conclusion.print(&arguments.output, json, text)?;
+    let exits = [exit, report_accounts(&summary), exit_of_tally(&rows)];
+    Ok(source.exit(worst_exit(exits)))
+}
+
+/// Prints the plan of a dry run, and fails if the restore is refused. Returns the exit code that the restore would have.
+fn check_plan(
+    arguments: &RestoreSystem,
+    options: &SystemRestoreOptions,
+    plan: &SystemPlan,
+    record: &SystemRecord,
+    source: &Source,
+) -> Outcome {
+    report_permissions(missing_permissions(plan, arguments.restore.dry_run));
+    let checked = plan.check(options.all_or_nothing);
+    let mut findings = findings_of_backup(record, source);
+    for (name, account) in plan.accounts() {
+        findings.extend(account.all_findings().in_account(name));
+    }
+    let forecast = Conclusion::new(&findings, &options.stream.allowances);
+    let expected = worst_exit([forecast.exit(), exit_of_refused(plan)]);
+    if arguments.restore.dry_run {
+        let json = || {
+            forecast.add_to(source.add_to(system_plan_json(plan, record, checked.as_ref().err())))
+        };
+        print_result(arguments.output.json, json, || {
+            ui::wrap_prose(&system_plan_text(plan, ui::detail()))
+        })?;
+    }
+    checked.map_err(|error| {
+        Failure::new(worst_exit([Exit::Refused, expected]), reword(error).error)
+    })?;
+    Ok(expected)
 }
 
 /// What the tallies need to know of a plan, which the restore consumes.
@@ -145,20 +175,23 @@ impl<'a> SystemRepair<'a> {
     }
 }
 
-/// Prints the notes and the failures of a restore, and what its backup lacks. Returns the exit code.
-fn report_accounts(summary: &SystemRestoreSummary, missing: &[String]) -> Exit {
-    report_notes(&summary.notes);
-    if !missing.is_empty() {
-        ui::status(
-            "note: the next lines say what the backup lacked when it was taken, not what is wrong now",
-        );
-    }
-    let mut exits = vec![
-        report_missing(missing),
-        exit_of_not_restorable(&summary.not_restorable),
-    ];
+/// Returns what the backup said about itself when it was taken.
+fn findings_of_backup(record: &SystemRecord, source: &Source) -> Findings {
+    let mut findings = source.findings();
+    findings.add_all(topics::BACKUP_REMARK, &record.notes);
+    let lacks = record.missing.iter();
+    findings.add_all(
+        topics::INCOMPLETE_BACKUP,
+        lacks.map(|lack| format!("when the backup was taken: {lack}")),
+    );
+    findings
+}
+
+/// Prints the accounts and streams that were not restored. Returns the exit code.
+fn report_accounts(summary: &SystemRestoreSummary) -> Exit {
+    let mut exits = vec![exit_of_not_restorable(&summary.not_restorable)];
     for (name, account) in &summary.accounts {
-        exits.push(report_summary(&format!("account {name}: "), account));
+        exits.push(report_failures(&format!("account {name}: "), account));
     }
     for (name, error) in &summary.not_restorable {
         ui::status(&format!("not restored: account {name}: {error}"));
@@ -174,7 +207,7 @@ async fn open_source(
     (options.filter, options.jobs) = ((&arguments.names).into(), arguments.jobs.into());
     (options.all_or_nothing, options.only_jwts) = (arguments.all_or_nothing, arguments.only_jwts);
     options.stream = restore_options(system.connection(), &arguments.restore)?;
-    options.newer_messages = newer_messages_of(&arguments.restore)?;
+    check_keep_newer(&arguments.restore)?;
     if arguments.resume {
         options.stream.if_exists = IfExists::Skip;
     }
@@ -211,11 +244,11 @@ fn missing_permissions(plan: &SystemPlan, is_dry_run: bool) -> Option<&MissingPe
     accounts.find_map(|account| permissions_to_grant(account, is_dry_run))
 }
 
-fn expected_exit(plan: &SystemPlan) -> Exit {
+fn exit_of_refused(plan: &SystemPlan) -> Exit {
     worst_exit(
         plan.accounts()
             .into_values()
-            .map(exit_of_plan)
+            .map(|account| exit_of_not_restorable(&account.not_restorable))
             .chain([exit_of_not_restorable(&plan.not_restorable)]),
     )
 }

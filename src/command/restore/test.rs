@@ -4,11 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifeboat_harness::{Cache, Runtime, ServerBinary, ServerConfig, ServerRequest, ServerSource};
-use lifeboat_repository::Moment;
+use lifeboat_repository::internal::Purpose;
 use semver::Version;
 
 use super::stream::overrides;
-use crate::artifacts::RunDirectory;
 use crate::cli::{FromRepo, RestoreTest as Options, RestoreTestArgs, ServerArgs};
 use crate::command::drill::scenarios::find_server;
 use crate::command::interrupt::supervise;
@@ -16,7 +15,6 @@ use crate::command::output::print_result;
 use crate::command::repo_source::{Source, only_stream};
 use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome, connect};
-use crate::compat::drill_data::documents::RESTORE_TEST;
 use crate::environment::checked_config;
 use crate::exit::Exit;
 use crate::model::TestResult;
@@ -28,11 +26,14 @@ use crate::restore_test::{
     likely_version, recovery_points, run_restore_test,
 };
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::files::is_system_backup;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{AccountFiles, resumable_path};
-use lifeboat_engine::audit::newest_backup;
-use lifeboat_engine::backup::{AccountOptions, BackupError, BackupOptions, back_up_account};
+use lifeboat_archive::internal::files::is_system_backup;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::offline::{AccountFiles, resumable_path};
+use lifeboat_drill::internal::artifacts::RunDirectory;
+use lifeboat_engine::internal::audit::newest_backup;
+use lifeboat_engine::internal::backup::{
+    AccountOptions, BackupError, BackupOptions, back_up_account,
+};
 
 /// The backup of a live system, in the directory of the run.
 const BACKUP: &str = "backup";
@@ -56,7 +57,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     let name = name.unwrap_or_else(|| LIVE.into());
     match tested {
         Ok(test) => {
-            let document = RESTORE_TEST.with_old_keys(&test)?;
+            let document = serde_json::to_value(&test)?;
             print_result(
                 options.output.json,
                 || document,
@@ -92,9 +93,22 @@ async fn open_source(
     from: &FromRepo,
     names: &NameFilter,
 ) -> Result<Source, Failure> {
-    match Box::pin(Source::of_account(directory, from, names)).await {
+    match Box::pin(Source::of_account_for(
+        Purpose::Inspection,
+        directory,
+        from,
+        names,
+    ))
+    .await
+    {
         Err(failure) if failure.is_of_system() => {
-            Box::pin(Source::of_system(None, from, &names.clone().into())).await
+            Box::pin(Source::of_system_for(
+                Purpose::Inspection,
+                None,
+                from,
+                &names.clone().into(),
+            ))
+            .await
         }
         source => source,
     }
@@ -103,17 +117,7 @@ async fn open_source(
 async fn test_backup(options: &Options) -> Result<RestoreTest, Failure> {
     let names = NameFilter::from(&options.names);
     let directory = options.backup.as_deref();
-    let source = match open_source(directory, &options.source, &names).await {
-        // A restore needs the user's choice after an incident, but a test changes nothing.
-        Err(failure) if failure.exit == Exit::Refused && options.source.at.is_none() => {
-            let last_good = FromRepo {
-                at: Some(Moment::LastGood),
-                ..options.source.clone()
-            };
-            open_source(directory, &last_good, &names).await?
-        }
-        source => source?,
-    };
+    let source = open_source(directory, &options.source, &names).await?;
     source.announce(false)?;
     let directory = &source.path;
     let backup =

@@ -1,13 +1,13 @@
 //! `restore keys` and `restore objects`: undo what has happened to some keys or objects of a running bucket.
 
-use lifeboat_repository::Moment;
+use lifeboat_repository::internal::Moment;
 
 use crate::cli::RestoreValues;
 use crate::command::output::start_output;
 use crate::command::republish::Repair;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use lifeboat_engine::backup::{BucketKind, RepublishOptions, Undo};
+use lifeboat_engine::internal::backup::{BucketKind, RepublishOptions, Undo};
 
 pub(crate) async fn run(arguments: RestoreValues, kind: BucketKind) -> Outcome {
     let can_draw = start_output(&arguments.output);
@@ -42,7 +42,8 @@ pub(crate) async fn run(arguments: RestoreValues, kind: BucketKind) -> Outcome {
         from: &from,
         connect: &arguments.connect,
         drill_backup: &arguments.drill_backup,
-        as_json: arguments.output.json,
+        allow: &arguments.allow,
+        output: &arguments.output,
         can_draw,
         ends_with_tally: false,
     };

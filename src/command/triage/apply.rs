@@ -8,16 +8,17 @@ use super::journal_file::{FILE, JournalFile};
 use super::operator::Operator;
 use super::tasks::Runner;
 use crate::cli::Triage as Arguments;
+use crate::command::conclusion::Conclusion;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::recovery::{recovery_json, recovery_text, rows_of};
 use crate::report::tally::tally_text;
 use crate::report::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
 use crate::ui;
-use lifeboat_engine::triage::recovery::{
+use lifeboat_engine::internal::triage::recovery::{
     Completion, Counts, Ending, Event, Notice, Order, Recovery,
 };
-use lifeboat_engine::triage::{Step, StreamTriage, Task, Triage, Verdict};
+use lifeboat_engine::internal::triage::{Step, StreamTriage, Task, Triage};
 
 struct Driver<'a> {
     arguments: &'a Arguments,
@@ -43,6 +44,7 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     };
     driver.recovery.journal.clone_from(&driver.file.journal);
     driver.recovery.is_attended = driver.operator.is_present;
+    driver.recovery.allowances = arguments.allow.allowances();
     driver.recovery.given_lost.clone_from(&arguments.lost);
 
     let outcome = Box::pin(driver.run()).await;
@@ -76,14 +78,17 @@ impl Driver<'_> {
                 Order::Perform(step) => Event::Performed(Box::pin(self.perform(&step)).await?),
                 Order::Pause(time) => operator.pause(time).await.map(|()| Event::Paused)?,
                 Order::Count(streams) => Event::Counted(Box::pin(self.count(&streams)).await?),
-                Order::End(ending) => return self.end(ending),
+                Order::End(ending) => {
+                    if matches!(ending, Ending::Recovered) {
+                        Box::pin(self.counter().protect_replaced()).await?;
+                    }
+                    return self.end(ending);
+                }
             };
             order = self.recovery.next(event, began.elapsed());
 
             let triage = self.recovery.triage.as_ref();
-            if JournalFile::exists()
-                || triage.is_some_and(|triage| triage.verdict != Verdict::Healthy)
-            {
+            if JournalFile::exists() || triage.is_some_and(|triage| !triage.is_final()) {
                 self.file.save(&self.recovery.journal)?;
             }
             for notice in std::mem::take(&mut self.recovery.notices) {
@@ -123,11 +128,15 @@ impl Driver<'_> {
         }
     }
 
+    fn counter(&self) -> Counter<'_> {
+        Counter::new(self.arguments, &self.recovery.journal, self.file.began_at)
+    }
+
     async fn count(&self, streams: &[StreamTriage]) -> Result<Counts, Failure> {
         if streams.is_empty() {
             return Ok(Counts::new());
         }
-        let counter = Counter::new(self.arguments, &self.recovery.journal, self.file.began_at);
+        let counter = self.counter();
         self.operator
             .unless_stopped(counter.count_all(streams))
             .await
@@ -194,7 +203,14 @@ impl Driver<'_> {
             self.operator.tell(&brief_triage_text(triage))?;
         }
         JournalFile::remove()?;
-        Ok(Exit::Done)
+        let findings = self.recovery.triage.as_ref().map(|triage| &triage.findings);
+        match findings.map(|findings| Conclusion::new(findings, &self.recovery.allowances).exit()) {
+            None | Some(Exit::Done) => Ok(Exit::Done),
+            Some(exit) => Err(Failure::new(
+                exit,
+                "a check that could reveal a loss has not run",
+            )),
+        }
     }
 
     /// At a terminal, the question has shown the counts. Returns the text of the error.

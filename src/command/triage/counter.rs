@@ -9,14 +9,15 @@ use super::examine::connect;
 use crate::cli::{FromRepo, Triage as Arguments};
 use crate::command::Failure;
 use crate::command::repo_source::Source;
+use crate::command::restore::replaced_streams::ReplacedStreams;
 use crate::command::tally::nanoseconds_of;
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::backup::{
+use lifeboat_engine::internal::backup::{
     AccountTally, Count, SavedSource, SavedStreams, SourceKind, TallyRequest,
 };
-use lifeboat_engine::triage::recovery::{Counts, Journal, StreamRecord};
-use lifeboat_engine::triage::{BackupPlace, StreamTriage};
+use lifeboat_engine::internal::triage::recovery::{Counts, Journal, StreamRecord};
+use lifeboat_engine::internal::triage::{BackupPlace, StreamTriage};
 
 pub(super) struct Counter<'a> {
     arguments: &'a Arguments,
@@ -43,6 +44,16 @@ impl<'a> Counter<'a> {
             saved: SavedStreams::find(&directories, &journal.outputs, began_ns),
             began_ns,
         }
+    }
+
+    /// Encrypts the replaced streams if the backups are encrypted. No tally can read them afterwards.
+    pub(super) async fn protect_replaced(&self) -> Result<(), Failure> {
+        let mut directories = self.saved.replaced();
+        if directories.is_empty() {
+            return Ok(());
+        }
+        let replaced = ReplacedStreams::for_repositories(&self.arguments.repo).await?;
+        replaced.protect(directories.iter_mut().collect()).await
     }
 
     pub(super) async fn count_all(&self, streams: &[StreamTriage]) -> Result<Counts, Failure> {
@@ -127,10 +138,7 @@ impl<'a> Counter<'a> {
             return Source::of_stream(&place.location, &from).await;
         };
         from.repo = Some(place.location.to_string_lossy().into_owned());
-        from.at = Some(
-            at.parse()
-                .map_err(|reason| Failure::new(Exit::Usage, reason))?,
-        );
+        from.at = Some(crate::cli::moment(at).map_err(|reason| Failure::new(Exit::Usage, reason))?);
         from.identity.clone_from(&self.arguments.identity);
         Source::of_stream(Path::new(stream), &from).await
     }

@@ -9,10 +9,10 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::saved::{Incidents, Sources};
 use crate::exit::Exit;
-use lifeboat_engine::jetstream::option_words;
-use lifeboat_engine::system::{Logins, SystemConnection};
-use lifeboat_engine::triage::recovery::Journal;
-use lifeboat_engine::triage::{Triage, TriageOptions, triage};
+use lifeboat_engine::internal::jetstream::option_words;
+use lifeboat_engine::internal::system::{Logins, SystemConnection};
+use lifeboat_engine::internal::triage::recovery::Journal;
+use lifeboat_engine::internal::triage::{Triage, TriageOptions, triage};
 
 /// The time to print the result.
 const RESERVE: Duration = Duration::from_secs(1);
@@ -99,7 +99,11 @@ fn options_of(arguments: &Arguments, knowledge: &Knowledge) -> TriageOptions {
         .map(|path| path.display().to_string())
         .collect();
 
+    options.allowances = arguments.allow.allowances();
     let words = &mut options.triage_words;
+    for allowance in &options.allowances.0 {
+        words.extend(option_words("--allow", &allowance.to_string()));
+    }
     if arguments.time_limit > USUAL_LIMIT {
         words.extend(option_words(
             "--time-limit",

@@ -11,9 +11,9 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::report_files::temp_file_next_to;
 use crate::exit::Exit;
-use lifeboat_archive::files;
-use lifeboat_archive::model::decode_text;
-use lifeboat_engine::triage::recovery::Journal;
+use lifeboat_archive::internal::files;
+use lifeboat_archive::internal::model::decode_text;
+use lifeboat_engine::internal::triage::recovery::Journal;
 
 pub(super) const FILE: &str = "lifeboat-recovery.json";
 /// Version 2 added what a tally needs.

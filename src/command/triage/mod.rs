@@ -7,14 +7,16 @@ mod journal_file;
 mod operator;
 mod tasks;
 
+use serde_json::json;
+
 use super::Outcome;
+use super::conclusion::Conclusion;
 use super::output::print_result;
 use crate::cli::Triage;
-use crate::exit::Exit;
 use crate::report::{Detail, brief_triage_text, triage_text};
 use crate::ui;
 use examine::{Knowledge, examine};
-use lifeboat_engine::triage::Verdict;
+use lifeboat_engine::internal::triage::Verdict;
 
 pub(super) async fn run(arguments: Triage) -> Outcome {
     if arguments.json {
@@ -28,14 +30,12 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
     } else {
         triage_text
     };
+    let allowances = arguments.allow.allowances();
+    let conclusion = Conclusion::new(&result.findings, &allowances);
     print_result(
         arguments.json,
-        || &result,
+        || conclusion.add_to(json!(result)),
         || ui::wrap_prose(&text(&result)),
     )?;
-    Ok(match result.verdict {
-        Verdict::Healthy => Exit::Done,
-        Verdict::NeedsAction => Exit::Failed,
-        Verdict::Undecided | _ => Exit::Inconclusive,
-    })
+    Ok(conclusion.exit())
 }

@@ -10,8 +10,8 @@ use lifeboat_wait::pause_for;
 use crate::command::{Failure, interruption, unless};
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::triage::Step;
-use lifeboat_engine::triage::recovery::Reply;
+use lifeboat_engine::internal::triage::Step;
+use lifeboat_engine::internal::triage::recovery::Reply;
 
 pub(super) struct Operator {
     pub(super) is_present: bool,

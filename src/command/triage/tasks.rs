@@ -9,10 +9,11 @@ use super::examine::connect;
 use super::operator::Operator;
 use crate::cli::{NO_TALLY_VARIABLE, Triage as Arguments};
 use crate::command::Failure;
+use crate::command::restore::replaced_streams::RECOVERY_STEP_VARIABLE;
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::triage::recovery::Completion;
-use lifeboat_engine::triage::{Invocation, MetaRequest};
+use lifeboat_engine::internal::triage::recovery::Completion;
+use lifeboat_engine::internal::triage::{Invocation, MetaRequest};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
 /// The exit codes of a command that can succeed once the servers have elected their leaders.
@@ -45,6 +46,7 @@ impl Runner<'_> {
             command.args(&invocation.arguments).stdin(Stdio::null());
             // The recovery ends with its own tally.
             command.env(NO_TALLY_VARIABLE, "true");
+            command.env(RECOVERY_STEP_VARIABLE, "true");
             if self.operator.wants_json {
                 command.stdout(ui::error_output());
             }
@@ -54,7 +56,16 @@ impl Runner<'_> {
             if let Some(password) = &self.arguments.connect.system.sys_password {
                 command.env("LIFEBOAT_SYS_PASSWORD", password);
             }
-            attempt_of(command.status().await?.code())
+            let code = command.status().await?.code();
+            // A salvage has written its result even if a check was not possible.
+            let is_salvage = invocation
+                .arguments
+                .first()
+                .is_some_and(|word| word == "salvage");
+            if is_salvage && code == Some(i32::from(Exit::Inconclusive as u8)) {
+                return Ok(Attempt::Final(Completion::Incomplete));
+            }
+            attempt_of(code)
         })
         .await
     }

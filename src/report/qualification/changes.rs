@@ -1,6 +1,6 @@
 //! Words a changed answer as a sentence that a team can check against its code.
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use lifeboat_compare::{Feature, Features, Improvement, Mismatch, Rank, Regression};
 use serde_json::Value;
 
@@ -49,6 +49,7 @@ fn describe_effect(change: &Change) -> String {
             String::from("a publish is acknowledged with a different sequence")
         }
         (_, Rank::Messages) => format!("{request} returns different messages"),
+        (_, Rank::Errors) if change.mismatch.values[0].is_null() => format!("{request} fails"),
         (_, Rank::Errors) => format!("{request} has a different outcome"),
         (_, Rank::Counters) => format!("{request} reports a different `{fact}`"),
     }
@@ -73,7 +74,7 @@ pub(super) fn evidence(change: &Change, qualification: &Qualification) -> Vec<St
         Some(Evidence::Improvement(Improvement::ContradictedItself)) => Some(format!(
             "{from} is wrong: it already gives the new answer on one server that does not restart."
         )),
-        None => None,
+        Some(Evidence::Regression(Regression::RejectsRequest)) | None => None,
     };
     let [old, new] = [0, 1].map(|side| describe_answer(&change.mismatch, side));
     let is_short = old.len().max(new.len()) <= MAX_ANSWER && old != new;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use lifeboat_archive::model::{count, list_names};
+use lifeboat_archive::internal::model::{count, list_names};
 use lifeboat_compare::Features;
 use semver::Version;
 use serde::Serialize;
@@ -11,8 +11,8 @@ use serde::Serialize;
 use super::changes;
 use crate::model::TestResult;
 use crate::qualify::{
-    Change, Doubt, Example, KnownDefect, List, OldProblem, Qualification, Refusal, StageReport,
-    Topic, WayBack,
+    Change, Check, Doubt, Example, KnownDefect, List, OldProblem, Qualification, Refusal,
+    StageReport, Topic, Unfinished, WayBack,
 };
 
 /// The directory with the answers that differ.
@@ -79,6 +79,7 @@ impl Wording<'_> {
         match topic {
             Topic::NewProblem(stages, defect) => self.new_problem(stages, *defect),
             Topic::Unclear(stage) => self.unclear(stage),
+            Topic::Unfinished(unfinished) => self.unfinished(unfinished),
             Topic::Refusal(refusal) => self.refusal(refusal),
             Topic::Change(change, defect) => self.change(change, *defect, topic.list()),
             Topic::OldProblem(problem) => self.old_problem(problem),
@@ -143,6 +144,10 @@ impl Wording<'_> {
             Some(Doubt::UnfinishedControl) => String::from(
                 "No run without the upgrade has finished, so this can be an old problem. Try again with `--jobs 1`.",
             ),
+            Some(Doubt::OldFailure) => format!(
+                "It also fails on {} alone, which can hide a failure of the way back. Solve that problem first.",
+                self.0.from
+            ),
             Some(Doubt::UnfinishedRuns) | None => String::from(
                 "Most runs have not finished. On a busy machine, try again with `--jobs 1`.",
             ),
@@ -152,6 +157,28 @@ impl Wording<'_> {
             advice: Some(advice),
             repeat: Some(stage.repeat.clone()),
             ..Entry::of_example(&stage.example)
+        }
+    }
+
+    fn unfinished(&self, unfinished: &Unfinished) -> Entry {
+        let (what, advice) = match unfinished.check {
+            Check::Definitions => (
+                format!(
+                    "It is unknown whether {} creates all your streams and consumers.",
+                    self.0.to
+                ),
+                "Remove the cause, and try again.",
+            ),
+            Check::Answers => (
+                String::from("The answers of both versions were not fully compared."),
+                "Try again with `--jobs 1`, or skip the comparison with `--compare-for 0s`.",
+            ),
+        };
+        Entry {
+            what,
+            evidence: vec![as_sentence(&unfinished.reason)],
+            advice: Some(advice.to_owned()),
+            ..Entry::default()
         }
     }
 

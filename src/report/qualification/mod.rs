@@ -83,7 +83,7 @@ pub(crate) fn json(qualification: &Qualification) -> Value {
     let page = Page::of(qualification);
     let mut document = json!(qualification);
     document["format"] = json!(FORMAT);
-    document["lifeboat"] = json!(lifeboat_archive::release::version());
+    document["lifeboat"] = json!(lifeboat_archive::internal::release::version());
     document["result"] = json!(qualification.result());
     for (list, entries) in &page.lists {
         document[list.title().to_lowercase()] = json!(entries);
@@ -126,6 +126,7 @@ fn test_names(topic: &Topic<'_>) -> Vec<String> {
     match topic {
         Topic::NewProblem(stages, _) => stages.iter().map(|stage| stage.name.to_owned()).collect(),
         Topic::Unclear(stage) => vec![stage.name.to_owned()],
+        Topic::Unfinished(unfinished) => vec![unfinished.check.name().to_owned()],
         Topic::Refusal(refusal) => vec![format!(
             "definition of {} ({})",
             refusal.stream, refusal.error_code

@@ -1,6 +1,6 @@
 //! What the text, the Markdown and the HTML of a qualification all say.
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 use super::changes::list_features;
 use super::entries::{Entry, Wording};
@@ -63,7 +63,7 @@ fn answer(qualification: &Qualification, size: impl Fn(List) -> u64) -> String {
         ),
         TestResult::Inconclusive => format!(
             "It is unknown whether you can upgrade from {from} to {to}: {} had no clear result.",
-            count(size(List::Unknown), "drill")
+            count(size(List::Unknown), "check")
         ),
     }];
     if let fixed @ 1.. = size(List::Fixed) {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::model::TestResult;
 use crate::qualify::{
-    Account, Change, Evidence, Refusal, StageRuns, Usage, find_defects, judge_stages,
+    Account, Change, Check, Evidence, Refusal, StageRuns, Usage, find_defects, judge_stages,
 };
 use crate::scenario::Stage;
 
@@ -154,6 +154,31 @@ fn a_required_way_back_rejects() {
     let mut qualification = sourced_interest_stream();
     qualification.requires_way_back = true;
     assert_eq!(qualification.result(), TestResult::Fail);
+}
+
+#[test]
+fn a_way_back_that_fails_like_its_control_is_unknown() {
+    let mut qualification = plain(["2.15.0", "2.15.1"], &[(Stage::WayBack, "AA A")]);
+    let text = text(&qualification);
+    assert!(
+        text.contains("It is unknown whether you can go back"),
+        "{text}"
+    );
+    assert_eq!(qualification.result(), TestResult::Pass);
+    qualification.requires_way_back = true;
+    assert_eq!(qualification.result(), TestResult::Inconclusive);
+}
+
+#[rstest::rstest]
+fn an_unfinished_check_is_unknown(#[values(Check::Definitions, Check::Answers)] check: Check) {
+    let mut qualification = plain(["2.15.0", "2.15.1"], &[]);
+    qualification.unfinished = vec![check.unfinished("n1 did not start")];
+    let reports = reports(&qualification, TestResult::Inconclusive);
+    let case = format!(r#"<testcase name="{}">"#, check.name());
+    assert!(
+        reports.contains(&case) && reports.contains("did not start"),
+        "{reports}"
+    );
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! The lines with which the first drills get the users and the TLS of production.
 
-use toml::{Table, Value};
+use serde_json::json;
+use toml::Table;
+
+use lifeboat_drill::internal::scenario::Document;
 
 /// How the user's scripts connect. Paths are relative to the drills.
 #[derive(Default)]
@@ -28,29 +31,42 @@ pub(crate) enum ScriptLogin {
     SelectedContext(String),
 }
 
+impl ScriptLogin {
+    /// Returns the command that calls a script with the backup, and its user.
+    pub(super) fn call(&self, script: &str) -> (String, Option<&str>) {
+        let command = format!(r#"./{script} "$LIFEBOAT_WORK/nightly""#);
+        match self {
+            Self::DrillUser => (command, None),
+            Self::Environment(user) => (command, Some(user)),
+            // With an exported NATS_USER, a script that forgets `export` would still change its user.
+            Self::SelectedContext(user) => (format!("env -u NATS_USER {command}"), Some(user)),
+        }
+    }
+}
+
 impl StarterAccess {
-    pub(super) fn context_lines(&self) -> String {
-        let contexts = match self.contexts.is_empty() {
-            true => String::from(
-                r#"# contexts = { prod = "streams", sys = "system", dr = { user = "restore" } }"#,
-            ),
-            false => format!("contexts = {}", Value::from(self.contexts.clone())),
-        };
-        format!("# The contexts that your scripts name:\n{contexts}\n")
+    pub(super) fn add_contexts(&self, file: Document) -> Document {
+        let file = file.comment("The contexts that your scripts name:");
+        if self.contexts.is_empty() {
+            file.example(
+                r#"contexts = { prod = "streams", sys = "system", dr = { user = "restore" } }"#,
+            )
+        } else {
+            file.fields(&json!({ "contexts": self.contexts }))
+        }
     }
 
-    /// The lines for `[cluster]`.
-    pub(super) fn cluster_lines(&self) -> String {
-        let explicit_tls = "# Your environment names no CA, so a command with its own login has to pass --tlsca too.\nexplicit_tls = true\n";
-        let lines = [
-            self.account
-                .as_deref()
-                .map(|name| format!("account = {}\n", Value::from(name))),
-            (!self.credentials.is_empty())
-                .then(|| format!("credentials = {}\n", Value::from(self.credentials.clone()))),
-            self.has_tls.then(|| String::from("tls = true\n")),
-            self.needs_tls_options.then(|| String::from(explicit_tls)),
-        ];
-        lines.into_iter().flatten().collect()
+    /// Adds the fields of `[cluster]`.
+    pub(super) fn add_logins(&self, file: Document) -> Document {
+        let file = file.fields(&json!({
+            "account": self.account,
+            "credentials": (!self.credentials.is_empty()).then_some(&self.credentials),
+            "tls": self.has_tls.then_some(true),
+        }));
+        if !self.needs_tls_options {
+            return file;
+        }
+        file.comment("Your environment names no CA, so a command with its own login has to pass --tlsca too.")
+            .fields(&json!({ "explicit_tls": true }))
     }
 }

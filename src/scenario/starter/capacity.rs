@@ -1,6 +1,6 @@
 //! Finds room for the streams of the first drills. Each replica reserves the `max_bytes` of its stream on its node.
 
-use lifeboat_archive::model::{SizeUnits, parse_size};
+use lifeboat_archive::internal::model::{SizeUnits, parse_size};
 use lifeboat_harness::{Cluster, ConfigError, MAX_NODES, ServerConfig};
 use serde_json::Value;
 
@@ -14,7 +14,6 @@ pub(crate) struct StoreLimits {
 }
 
 impl StoreLimits {
-    #[doc(hidden)]
     pub(crate) fn of(config: ServerConfig) -> Result<Self, ConfigError> {
         // The limits are the same for every account, so none has to be chosen.
         let builder = Cluster::builder().accounts([""; 0]);

@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
+use serde_json::json;
+
 use crate::model::quote;
 use crate::spec::{Diagnostic, StreamSpec};
-use lifeboat_drill::scenario::load_unfinished;
+use lifeboat_drill::internal::scenario::{Document, load_unfinished};
 
 const BACKUP_SCRIPT: &str = r#"#!/bin/sh
 # Saves all streams to a new directory. Replace it with your own script.
@@ -20,9 +22,7 @@ const WITH_COPIES: &str = " --with-copies
 
 /// A file for the directory of the drills.
 pub(crate) struct StarterFile {
-    #[doc(hidden)]
     pub(crate) name: String,
-    #[doc(hidden)]
     pub(crate) text: String,
 }
 
@@ -51,12 +51,17 @@ pub(super) fn scripts(streams: &[StreamSpec], context: Option<&str>) -> [Starter
     })
 }
 
-/// Returns the streams of a drill in this directory with this line.
-pub(super) fn read_streams(line: &str, directory: &Path) -> Result<Vec<StreamSpec>, Diagnostic> {
-    let probe = format!(
-        "name = 'x'\nguarantee = 'x'\nabout = 'x'\n{line}\n\
-         cluster = {{ nodes = 5 }}\nexpect = {{ lost = 'nothing' }}"
-    );
+/// Returns the streams of a drill in this directory that begins with these lines.
+pub(super) fn read_streams(
+    head: Document,
+    directory: &Path,
+) -> Result<Vec<StreamSpec>, Diagnostic> {
+    let rest = json!({
+        "name": "x", "guarantee": "x", "about": "x",
+        "cluster": { "nodes": 5 },
+        "expect": { "lost": "nothing" },
+    });
+    let probe = head.tables(&rest).into_text();
     let scenario = load_unfinished(directory.join("drill.toml").as_path(), &probe);
     let scenario = scenario.map_err(|error| Diagnostic {
         path: directory.to_owned(),

@@ -1,167 +1,180 @@
 //! The steps and tables that the first drills share.
 
-use toml::Value;
+use semver::Version;
+use serde_json::{Value, json};
 
 use super::access::ScriptLogin;
+use super::files::StarterFile;
 use crate::model::StreamSource;
 use crate::spec::StreamSpec;
+use lifeboat_drill::internal::scenario::{Document, TypedStep};
 
 /// Messages per second of all streams together, so that a small machine keeps up.
 const TOTAL_RATE: usize = 500;
+const EXAMPLE_APP: &str = r#"Your application, which finds the cluster in $NATS_URL:
+[[app]]
+name = "worker"
+command = "./worker""#;
 
-pub(super) const CONFINE: &str = "# Scripts may write only below $LIFEBOAT_WORK and $TMPDIR, and connect only to the drill.\nconfine = true\n";
+/// What a drill is called, what it does, and what it may lose.
+pub(super) struct Outline {
+    pub(super) name: &'static str,
+    pub(super) guarantee: &'static str,
+    pub(super) about: &'static str,
+    pub(super) steps: Vec<TypedStep>,
+    pub(super) lost: &'static str,
+}
 
-pub(super) fn step(comment: &str, text: &str) -> String {
-    match comment {
-        "" => format!("[[step]]\n{text}\n"),
-        _ => format!("# {comment}\n[[step]]\n{text}\n"),
+impl Outline {
+    /// The first lines of its file.
+    pub(super) fn head(&self) -> Document {
+        let fields = json!({ "name": self.name, "guarantee": self.guarantee, "about": self.about });
+        Document::default().fields(&fields)
+    }
+
+    /// Completes its file, from the workload to the end.
+    pub(super) fn complete(
+        &self,
+        head: Document,
+        streams: &[StreamSpec],
+        unused_accounts: &[String],
+    ) -> StarterFile {
+        let rate = (TOTAL_RATE / streams.len().max(1)).clamp(5, 100);
+        let mut file = head
+            .comment("Messages per second and stream.")
+            .tables(&json!({ "workload": { "rate": rate } }))
+            .comment(EXAMPLE_APP)
+            .paragraph();
+        // The workload puts no objects.
+        for bucket in object_buckets(streams) {
+            let objects = json!({ "bucket": bucket, "objects": 5, "size": "1KiB" });
+            file = file.step(&step("put_objects", objects));
+        }
+        file = self.steps.iter().fold(file, Document::step);
+        for bucket in object_buckets(streams) {
+            file = file.step(&step("read_objects", json!({ "bucket": bucket })));
+        }
+        file = file.tables(&json!({ "expect": { "lost": self.lost } }));
+        let text = self
+            .add_unchecked(file, streams, unused_accounts)
+            .fields(&json!({ "min_acknowledged": 10 }))
+            .example(r#"recovery_time = "2m""#)
+            .into_text();
+        StarterFile {
+            name: format!("{}.toml", self.name),
+            text,
+        }
+    }
+
+    /// Expects that everything is checked that can be. A drill with a runbook expects that anyway.
+    fn add_unchecked(
+        &self,
+        mut file: Document,
+        streams: &[StreamSpec],
+        unused_accounts: &[String],
+    ) -> Document {
+        let gaps = streams.iter().filter(|stream| stream.has_gaps());
+        let mut gaps: Vec<_> = gaps.map(|stream| stream.name.clone()).collect();
+        if !gaps.is_empty() {
+            file = file.comment("The workload can't check everything of these streams. `lifeboat drill check` says why.");
+        }
+        if !unused_accounts.is_empty() {
+            file = file.comment("The drill uses one account. For each of these, write another drill with `account` in [cluster].");
+        }
+        gaps.extend(unused_accounts.iter().map(|name| format!("account {name}")));
+        let restores = |step: &TypedStep| step.field("restores").is_some();
+        if !gaps.is_empty() {
+            file.fields(&json!({ "unchecked": gaps }))
+        } else if self.steps.iter().any(restores) {
+            file
+        } else {
+            file.fields(&json!({ "unchecked": "nothing" }))
+        }
     }
 }
 
-pub(super) fn run() -> String {
-    step("", "run = \"3s\"")
+fn object_buckets(streams: &[StreamSpec]) -> impl Iterator<Item = &str> {
+    streams
+        .iter()
+        .filter(|stream| stream.source == StreamSource::Objects)
+        .filter_map(|stream| stream.name.strip_prefix("OBJ_"))
 }
 
-/// `fields` say what the script does with the backup.
-fn run_script(script: &str, fields: &str, login: &ScriptLogin) -> String {
-    let field = |name: &str| format!(", user = {}", Value::from(name));
-    let (prefix, user) = match login {
-        ScriptLogin::DrillUser => ("", String::new()),
-        ScriptLogin::Environment(name) => ("", field(name)),
-        // With an exported NATS_USER, a script that forgets `export` would still change its user.
-        ScriptLogin::SelectedContext(name) => ("env -u NATS_USER ", field(name)),
-    };
-    format!(
-        r#"exec = {{ command = '{prefix}./{script} "$LIFEBOAT_WORK/nightly"', {fields}{user}, host_tools = "refuse" }}"#
-    )
+pub(super) fn step(name: &str, value: Value) -> TypedStep {
+    TypedStep::new(name, value)
 }
 
-pub(super) fn back_up(login: &ScriptLogin) -> [String; 5] {
-    let exec = run_script("backup.sh", r#"backup = "nightly""#, login);
-    let comment = "What was acknowledged before this script began has to survive.";
-    let stop = step(
-        "The backup needs a backlog. An empty queue would not show that a runbook forgets it.",
-        "stop_workload = { only = \"consumers\" }",
-    );
-    [
-        run(),
-        stop,
-        step("", "run = \"2s\""),
-        step(comment, &exec),
-        step("", "run = \"1s\""),
-    ]
+/// A step without fields.
+pub(super) fn plain(name: &str) -> TypedStep {
+    step(name, json!({}))
 }
 
-/// The steps from the return of the servers to the end.
-pub(super) fn recover(login: &ScriptLogin) -> [String; 4] {
-    let exec = run_script(
-        "restore.sh",
-        r#"restores = "nightly", within = "5m""#,
-        login,
-    );
-    [
-        step(
-            "The service starts before the restore. Remove this step if your service creates no streams.",
-            "ensure_streams = {}",
-        ),
-        step(
-            "`host_tools` keeps docker, systemctl, kubectl and ssh away from your servers. With \"skip\", their calls succeed.",
-            &exec,
-        ),
-        step("", "start_workload = {}"),
-        run(),
-    ]
+pub(super) fn run(time: &str) -> TypedStep {
+    TypedStep::new("run", time)
 }
 
-pub(super) fn lose(node: &str) -> String {
-    let kill = format!("kill = {{ node = \"{node}\", wipe = true, as = \"victim\" }}");
-    step("Scripts find its name in $LIFEBOAT_NODE_VICTIM.", &kill)
+pub(super) fn stop(part_of_workload: &str) -> TypedStep {
+    step("stop_workload", json!({ "only": part_of_workload }))
 }
 
-pub(super) fn replace_victim() -> String {
-    step(
-        "The server returns under its name, with an empty disk.",
-        "start = { node = \"victim\" }",
-    )
+/// Puts the backup before the steps of a disaster, and the restore after them.
+pub(super) fn with_runbook(
+    backup_login: &ScriptLogin,
+    disaster: Vec<TypedStep>,
+    restore_login: &ScriptLogin,
+) -> Vec<TypedStep> {
+    let (command, user) = backup_login.call("backup.sh");
+    let backup = json!({ "command": command, "backup": "nightly", "user": user });
+    let (command, user) = restore_login.call("restore.sh");
+    let restore =
+        json!({ "command": command, "restores": "nightly", "within": "5m", "user": user });
+    let before = vec![
+        run("3s"),
+        stop("consumers").with_comment("The backup needs a backlog. An empty queue would not show that a runbook forgets it."),
+        run("2s"),
+        step("exec", backup).with_comment("What was acknowledged before this script began has to survive."),
+        run("1s"),
+        stop("publishers").with_comment("No script can stop the drill's publishers. In production, stop yours before the restore."),
+    ];
+    let after = vec![
+        plain("ensure_streams").with_comment("The service starts before the restore. Remove this step if your service creates no streams."),
+        step("exec", restore).with_comment("Scripts may write only below $LIFEBOAT_WORK and $TMPDIR. Their calls of docker, systemctl and ssh fail, unless `host_tools` is \"skip\"."),
+        plain("start_workload"),
+        run("3s"),
+    ];
+    [before, disaster, after].concat()
 }
 
-pub(super) fn wait_ready() -> String {
-    step("", "wait_ready = {}")
+pub(super) fn lose_first_node() -> TypedStep {
+    let victim = json!({ "node": "n1", "wipe": true, "as": "victim" });
+    step("kill", victim).with_comment("Scripts find its name in $LIFEBOAT_NODE_VICTIM.")
 }
 
-fn wait_for(stream: &StreamSpec) -> String {
-    let name = Value::from(&*stream.name);
-    step(
-        "",
-        &format!("wait_replicas = {{ stream = {name}, within = \"2m\" }}"),
-    )
+pub(super) fn replace_victim() -> TypedStep {
+    step("start", json!({ "node": "victim" }))
+        .with_comment("The server returns under its name, with an empty disk.")
 }
 
-pub(super) fn wait_for_replicated(streams: &[StreamSpec]) -> impl Iterator<Item = String> {
+pub(super) fn upgrade(node: usize, version: &Version) -> TypedStep {
+    let fields = json!({ "node": format!("n{node}"), "to": version });
+    step("upgrade", fields)
+}
+
+pub(super) fn wait_for_replicated(streams: &[StreamSpec]) -> Vec<TypedStep> {
     streams
         .iter()
         .filter(|stream| stream.replicas > 1)
-        .map(wait_for)
+        .map(|stream| json!({ "stream": stream.name, "within": "2m" }))
+        .map(|fields| step("wait_replicas", fields))
+        .collect()
 }
 
-pub(super) fn stop_publishers() -> String {
-    let comment =
-        "No script can stop the drill's publishers. In production, stop yours before the restore.";
-    step(comment, "stop_workload = { only = \"publishers\" }")
+/// Waits for the servers, and then for the replicas.
+pub(super) fn settle(streams: &[StreamSpec]) -> Vec<TypedStep> {
+    [vec![plain("wait_ready")], wait_for_replicated(streams)].concat()
 }
 
-/// A step for each object bucket, because the workload puts no objects. `fields` follow the name of the bucket.
-fn object_steps(streams: &[StreamSpec], name: &str, fields: &str) -> Vec<String> {
-    let buckets = (streams.iter()).filter(|stream| stream.source == StreamSource::Objects);
-    let buckets = buckets.filter_map(|stream| stream.name.strip_prefix("OBJ_"));
-    let text = |bucket| format!("{name} = {{ bucket = {}{fields} }}", Value::from(bucket));
-    buckets.map(|bucket| step("", &text(bucket))).collect()
-}
-
-/// The expectation that everything is checked that can be.
-fn unchecked(streams: &[StreamSpec], unused_accounts: &[String]) -> String {
-    let gaps = streams.iter().filter(|stream| stream.has_gaps());
-    let mut gaps = Vec::from_iter(gaps.map(|stream| stream.name.clone()));
-    let mut comment = String::new();
-    if !gaps.is_empty() {
-        comment += "# The workload can't check everything of these streams. `lifeboat drill check` says why.\n";
-    }
-    if !unused_accounts.is_empty() {
-        comment += "# The drill uses one account. For each of these, write another drill with `account` in [cluster].\n";
-    }
-    gaps.extend(unused_accounts.iter().map(|name| format!("account {name}")));
-    match gaps.is_empty() {
-        true => String::from("unchecked = \"nothing\""),
-        false => format!("{comment}unchecked = {}", Value::from(gaps)),
-    }
-}
-
-/// Returns the parts of a file from its workload to its end.
-pub(super) fn workload_and_steps(
-    streams: &[StreamSpec],
-    steps: &[String],
-    lost: &str,
-    unused_accounts: &[String],
-) -> Vec<String> {
-    let rate = (TOTAL_RATE / streams.len().max(1)).clamp(5, 100);
-    let mut parts = vec![format!(
-        "# Messages per second and stream.\n[workload]\nrate = {rate}\n\n\
-         # Your application, which finds the cluster in $NATS_URL:\n# [[app]]\n# name = \"worker\"\n# command = \"./worker\"\n"
-    )];
-    parts.extend(object_steps(
-        streams,
-        "put_objects",
-        ", objects = 5, size = \"1KiB\"",
-    ));
-    parts.extend(steps.iter().cloned());
-    parts.extend(object_steps(streams, "read_objects", ""));
-    let unchecked = unchecked(streams, unused_accounts);
-    let destroyed = match lost {
-        "nothing" => "",
-        _ => "max_destroyed = 0\n",
-    };
-    parts.push(format!(
-        "[expect]\nlost = \"{lost}\"\n{unchecked}\n{destroyed}min_acknowledged = 10\n# recovery_time = \"2m\"\n"
-    ));
-    parts
+/// Lets the workload run before and after these steps.
+pub(super) fn under_load(steps: Vec<TypedStep>) -> Vec<TypedStep> {
+    [vec![run("3s")], steps, vec![run("3s")]].concat()
 }

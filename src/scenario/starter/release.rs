@@ -2,25 +2,20 @@
 
 use std::path::Path;
 
-use toml::Value;
+use serde_json::json;
 
-use super::access::ScriptLogin;
+use super::access::ScriptLogin::DrillUser;
 use super::files::{StarterFile, read_streams, scripts};
-use super::parts::{
-    back_up, recover, run, step, stop_publishers, wait_for_replicated, wait_ready,
-    workload_and_steps,
-};
+use super::parts::{Outline, plain, settle, step, under_load, wait_for_replicated, with_runbook};
 use crate::spec::{Diagnostic, StreamSpec};
+use lifeboat_drill::internal::scenario::{Document, TypedStep};
 
 pub(crate) const OVERRIDES: &str = "values-drill.yaml";
 /// The next values can need other overrides.
 pub(crate) const NEXT_OVERRIDES: &str = "values-drill-next.yaml";
+const UPGRADE: &str = "upgrade";
 const NEXT_VALUES: &str = "values-next.yaml";
 const NEXT_VALUES_TEXT: &str = "# The values that your next upgrade changes. upgrade.toml applies them after the current ones.\n{}\n";
-
-const SINGLE_STREAM: &str = r#"  # No other replica can repair this stream if its server starts empty.
-  { name = "SINGLE", subjects = ["single"], replicas = 1 },
-"#;
 
 /// What is known of a release. Its paths are relative to the drills.
 #[derive(Debug, Default)]
@@ -40,22 +35,14 @@ pub(crate) struct StarterRelease {
 ///
 /// # Errors
 /// If the definitions are invalid.
-#[doc(hidden)]
 pub(crate) fn release_files(
     release: &StarterRelease,
     directory: &Path,
 ) -> Result<Vec<StarterFile>, Diagnostic> {
-    let line = streams_line(release, &[]);
-    let streams = read_streams(&line, directory)?;
+    let streams = read_streams(release.add_streams(Document::default(), false), directory)?;
     let drills = Drills {
         release,
-        line,
         streams: &streams,
-    };
-    let single = (release.pods >= 3).then_some(SINGLE_STREAM);
-    let upgrade = Drills {
-        line: streams_line(release, single.as_slice()),
-        ..drills
     };
     let next = StarterFile {
         name: NEXT_VALUES.to_owned(),
@@ -64,30 +51,34 @@ pub(crate) fn release_files(
     let all = [
         drills.lost_pod(),
         drills.rolling_restart(),
-        upgrade.upgrade(),
+        drills.upgrade(),
         drills.lost_volumes(),
         next,
     ];
     Ok(all.into_iter().chain(scripts(&streams, None)).collect())
 }
 
-/// Names the user's streams, or else an example stream and `more`.
-fn streams_line(release: &StarterRelease, more: &[&str]) -> String {
-    if !release.definitions.is_empty() {
-        return format!("definitions = {}", Value::from(release.definitions.clone()));
+impl StarterRelease {
+    /// Names the user's streams, or else adds examples.
+    fn add_streams(&self, file: Document, needs_single_replica: bool) -> Document {
+        if !self.definitions.is_empty() {
+            return file.fields(&json!({ "definitions": self.definitions }));
+        }
+        let mut file = file.comment("For your own streams, replace this with `definitions`.");
+        let replicas = if self.pods < 3 { 1 } else { 3 };
+        let mut streams = vec![
+            json!({ "name": "ORDERS", "subjects": ["orders"], "replicas": replicas, "consumers": ["worker"] }),
+        ];
+        if needs_single_replica && replicas > 1 {
+            file = file.comment("No other replica can repair SINGLE if its server starts empty.");
+            streams.push(json!({ "name": "SINGLE", "subjects": ["single"], "replicas": 1 }));
+        }
+        file.list("stream", &streams)
     }
-    format!(
-        "# For your own streams, replace this with `definitions`.\n\
-         stream = [\n  {{ name = \"ORDERS\", subjects = [\"orders\"], replicas = {}, consumers = [\"worker\"] }},\n{}]",
-        if release.pods < 3 { 1 } else { 3 },
-        more.concat()
-    )
 }
 
 struct Drills<'a> {
     release: &'a StarterRelease,
-    /// The line with the streams.
-    line: String,
     streams: &'a [StreamSpec],
 }
 
@@ -99,39 +90,41 @@ impl Drills<'_> {
             || String::from("n1"),
             |stream| format!("leader of {}", stream.name),
         );
-        let delete = step(
-            "Scripts find its name in $LIFEBOAT_POD_VICTIM.",
-            &format!(
-                "delete_pod = {{ node = {}, volume = true, as = \"victim\" }}",
-                Value::from(node)
-            ),
-        );
-        if single.is_none() {
-            let steps = [run(), delete, wait_ready()]
-                .into_iter()
-                .chain(wait_for_replicated(self.streams))
-                .chain([run()]);
-            let about = "A pod is lost with its volume. It returns empty, copies its replicas, and no message is lost.";
-            return self.file(("lost-pod", "replica-repair", about), steps, "nothing");
-        }
-        let mut steps = Vec::from(back_up(&ScriptLogin::DrillUser));
-        steps.extend([stop_publishers(), delete, wait_ready()]);
-        steps.extend(recover(&ScriptLogin::DrillUser));
-        let about = "A pod is lost with its volume. The streams with one replica are restored from the backup.";
-        self.file(("lost-pod", "restore-r1", about), steps, "after-backup")
+        let victim = json!({ "node": node, "volume": true, "as": "victim" });
+        let delete = step("delete_pod", victim)
+            .with_comment("Scripts find its name in $LIFEBOAT_POD_VICTIM.");
+        self.file(&if single.is_none() {
+            Outline {
+                name: "lost-pod",
+                guarantee: "replica-repair",
+                about: "A pod is lost with its volume. It returns empty, copies its replicas, and no message is lost.",
+                steps: under_load([vec![delete], settle(self.streams)].concat()),
+                lost: "nothing",
+            }
+        } else {
+            Outline {
+                name: "lost-pod",
+                guarantee: "restore-r1",
+                about: "A pod is lost with its volume. The streams with one replica are restored from the backup.",
+                steps: with_runbook(&DrillUser, vec![delete, plain("wait_ready")], &DrillUser),
+                lost: "after-backup",
+            }
+        })
     }
 
-    fn rollout(&self, (name, about): (&str, &str), change: String) -> StarterFile {
-        let steps = [run(), change]
-            .into_iter()
-            .chain(wait_for_replicated(self.streams))
-            .chain([run()]);
-        self.file((name, "replica-repair", about), steps, "nothing")
+    fn rollout(&self, name: &'static str, about: &'static str, change: TypedStep) -> StarterFile {
+        self.file(&Outline {
+            name,
+            guarantee: "replica-repair",
+            about,
+            steps: under_load([vec![change], wait_for_replicated(self.streams)].concat()),
+            lost: "nothing",
+        })
     }
 
     fn rolling_restart(&self) -> StarterFile {
         let about = "The pods are restarted one at a time under load, and no message is lost.";
-        self.rollout(("rolling-restart", about), step("", "restart_rollout = {}"))
+        self.rollout("rolling-restart", about, plain("restart_rollout"))
     }
 
     fn upgrade(&self) -> StarterFile {
@@ -141,65 +134,31 @@ impl Drills<'_> {
         values.extend(overrides.map(|_| NEXT_OVERRIDES));
         let comment =
             "For your own script, use exec = { command = \"./upgrade.sh $LIFEBOAT_RELEASE\" }.";
-        let upgrade = step(
-            comment,
-            &format!("helm_upgrade = {{ values = {} }}", Value::from(values)),
-        );
-        self.rollout(("upgrade", "The release gets the values of values-next.yaml under load, and no message is lost."), upgrade)
+        let upgrade = step("helm_upgrade", json!({ "values": values })).with_comment(comment);
+        let about =
+            "The release gets the values of values-next.yaml under load, and no message is lost.";
+        self.rollout(UPGRADE, about, upgrade)
     }
 
     fn lost_volumes(&self) -> StarterFile {
-        let delete = step(
-            "The pods return with empty volumes.",
-            "delete_pod = { volume = true }",
-        );
-        let steps = back_up(&ScriptLogin::DrillUser)
-            .into_iter()
-            .chain([stop_publishers(), delete, wait_ready()])
-            .chain(recover(&ScriptLogin::DrillUser));
-        let about =
-            "All pods are lost with their volumes. The account is restored from the backup.";
-        self.file(
-            ("lost-volumes", "account-restore", about),
-            steps,
-            "after-backup",
-        )
+        let delete = step("delete_pod", json!({ "volume": true }))
+            .with_comment("The pods return with empty volumes.");
+        self.file(&Outline {
+            name: "lost-volumes",
+            guarantee: "account-restore",
+            about: "All pods are lost with their volumes. The account is restored from the backup.",
+            steps: with_runbook(&DrillUser, vec![delete, plain("wait_ready")], &DrillUser),
+            lost: "after-backup",
+        })
     }
 
-    fn file(
-        &self,
-        (name, guarantee, about): (&str, &str, &str),
-        steps: impl IntoIterator<Item = String>,
-        lost: &str,
-    ) -> StarterFile {
-        let StarterRelease {
-            chart,
-            version,
-            values,
-            pods,
-            ..
-        } = self.release;
-        let (chart, values) = (Value::from(&**chart), Value::from(values.clone()));
-        let version = version.as_ref().map_or_else(String::new, |one| {
-            format!("version = {}\n", Value::from(&**one))
-        });
-        let mut parts = vec![
-            format!(
-                "name = \"{name}\"\nguarantee = \"{guarantee}\"\nabout = \"{about}\"\n{}\n",
-                self.line
-            ),
-            format!("[kubernetes]\nchart = {chart}\n{version}values = {values}\n"),
-            format!("[cluster]\nnodes = {pods}\n"),
-        ];
-        parts.extend(workload_and_steps(
-            self.streams,
-            &Vec::from_iter(steps),
-            lost,
-            &self.release.unused_accounts,
-        ));
-        StarterFile {
-            name: format!("{name}.toml"),
-            text: parts.join("\n"),
-        }
+    fn file(&self, outline: &Outline) -> StarterFile {
+        let release = self.release;
+        let head = release.add_streams(outline.head(), outline.name == UPGRADE);
+        let head = head.tables(&json!({
+            "kubernetes": { "chart": release.chart, "version": release.version, "values": release.values },
+            "cluster": { "nodes": release.pods },
+        }));
+        outline.complete(head, self.streams, &release.unused_accounts)
     }
 }

@@ -4,12 +4,15 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use semver::Version;
-use toml::Value;
+use serde_json::json;
 
-use super::drills::{Drill, Drills, System, is_repaired};
+use super::drills::{Drills, System, is_repaired};
 use super::files::StarterFile;
-use super::parts::{lose, replace_victim, run, step, wait_for_replicated, wait_ready};
+use super::parts::{
+    Outline, lose_first_node, plain, replace_victim, run, settle, step, stop, under_load, upgrade,
+};
 use crate::spec::{Diagnostic, StreamSpec};
+use lifeboat_drill::internal::scenario::TypedStep;
 
 /// A part of the life of an upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,58 +78,53 @@ pub(crate) fn stage_file(
         system,
         streams: &streams,
     };
-    let (nodes, placement) = match stage {
+    let mut layout = match stage {
         Stage::MixedVersions | Stage::NodeAway if drills.nodes() == 1 => return Ok(None),
         Stage::NodeAway => drills.place_on_victim(|_| true),
         Stage::MixedVersions => drills.place_on_victim(is_repaired),
-        Stage::DaysAfter | Stage::WayBack | Stage::OldBackup | Stage::NewBackup => (
-            drills.nodes(),
-            drills.capacity().place(Vec::new(), drills.nodes()),
-        ),
+        Stage::DaysAfter | Stage::WayBack | Stage::OldBackup | Stage::NewBackup => {
+            drills.place_anywhere()
+        }
     };
 
     let (old, new) = &system.upgrade;
+    layout.server = Some(if stage == Stage::NewBackup { new } else { old });
+    let nodes = layout.nodes;
     let fleet = Fleet {
         nodes,
         streams: &streams,
     };
     let steps = match stage {
         Stage::MixedVersions => {
-            let on_first_node = placement.iter().filter(|(_, nodes)| nodes.contains(&1));
+            let on_first_node = layout
+                .placement
+                .iter()
+                .filter(|(_, nodes)| nodes.contains(&1));
             fleet.mix_versions(new, on_first_node.map(|(stream, _)| *stream))
         }
         Stage::DaysAfter => [fleet.roll(1..=nodes, new), fleet.edit_and_crash()].concat(),
         Stage::NodeAway => [fleet.roll(1..=nodes, new), fleet.miss_changes()].concat(),
         Stage::WayBack => [
             fleet.roll(1..=nodes, new),
-            vec![run()],
+            vec![run("3s")],
             fleet.roll(1..=nodes, old),
         ]
         .concat(),
         Stage::OldBackup => fleet.restore_on(new),
         Stage::NewBackup => fleet.restore_on(old),
     };
-    Ok(Some(drills.file(&Drill {
+    let outline = Outline {
         name: stage.name(),
         guarantee: "upgrade",
         about: stage.about(),
-        nodes,
-        server: Some(if stage == Stage::NewBackup { new } else { old }),
-        placement,
-        steps: [vec![run()], steps, vec![run()]].concat(),
+        steps: under_load(steps),
         lost: if matches!(stage, Stage::OldBackup | Stage::NewBackup) {
             "after-backup"
         } else {
             "nothing"
         },
-    })))
-}
-
-fn upgrade(node: usize, version: &Version) -> String {
-    step(
-        "",
-        &format!("upgrade = {{ node = \"n{node}\", to = \"{version}\" }}"),
-    )
+    };
+    Ok(Some(drills.file(&outline, &layout)))
 }
 
 struct Fleet<'a> {
@@ -135,16 +133,14 @@ struct Fleet<'a> {
 }
 
 impl Fleet<'_> {
-    fn settle(&self) -> impl Iterator<Item = String> {
-        [wait_ready()]
-            .into_iter()
-            .chain(wait_for_replicated(self.streams))
-    }
-
     /// Restarts nodes one at a time.
-    fn roll(&self, nodes: RangeInclusive<usize>, version: &Version) -> Vec<String> {
+    fn roll(&self, nodes: RangeInclusive<usize>, version: &Version) -> Vec<TypedStep> {
         nodes
-            .flat_map(|node| [upgrade(node, version)].into_iter().chain(self.settle()))
+            .flat_map(|node| {
+                [upgrade(node, version)]
+                    .into_iter()
+                    .chain(settle(self.streams))
+            })
             .collect()
     }
 
@@ -153,31 +149,26 @@ impl Fleet<'_> {
         &self,
         new: &Version,
         on_first_node: impl Iterator<Item = &'s StreamSpec>,
-    ) -> Vec<String> {
+    ) -> Vec<TypedStep> {
         let mut steps = self.roll(1..=1, new);
         for stream in on_first_node {
-            steps.push(step(
-                "",
-                &format!(
-                    "step_down = {{ stream = {}, to = \"n1\" }}",
-                    Value::from(&*stream.name)
-                ),
-            ));
+            let leader = json!({ "stream": stream.name, "to": "n1" });
+            steps.push(step("step_down", leader));
         }
         steps.extend([
-            step("", "meta_step_down = {}"),
-            run(),
-            lose("n1"),
-            run(),
+            plain("meta_step_down"),
+            run("3s"),
+            lose_first_node(),
+            run("3s"),
             replace_victim(),
         ]);
-        steps.extend(self.settle());
+        steps.extend(settle(self.streams));
         steps.extend(self.roll(2..=self.nodes, new));
         steps
     }
 
-    fn edit_and_crash(&self) -> Vec<String> {
-        const EDIT: &str = r#"config = { description = "edited after the upgrade" }"#;
+    fn edit_and_crash(&self) -> Vec<TypedStep> {
+        let config = json!({ "description": "edited after the upgrade" });
         let editable = self.streams.iter().filter(|stream| {
             stream
                 .config
@@ -188,83 +179,61 @@ impl Fleet<'_> {
         let mut steps = Vec::new();
         for stream in editable.clone() {
             for consumer in &stream.consumers {
-                let (stream, consumer) = (Value::from(&*stream.name), Value::from(&**consumer));
-                steps.push(step(
-                    "",
-                    &format!(
-                        "update_consumer = {{ stream = {stream}, consumer = {consumer}, {EDIT} }}"
-                    ),
-                ));
+                let edit = json!({ "stream": stream.name, "consumer": consumer, "config": config });
+                steps.push(step("update_consumer", edit));
             }
         }
         // The second snapshot has to take the consumers from the first one.
-        steps.extend((self.nodes > 1).then(|| step("", "meta_snapshot = {}")));
-        steps.extend(editable.map(|stream| {
-            step(
-                "",
-                &format!(
-                    "update = {{ stream = {}, {EDIT} }}",
-                    Value::from(&*stream.name)
-                ),
-            )
-        }));
+        steps.extend((self.nodes > 1).then(|| plain("meta_snapshot")));
+        for stream in editable {
+            let edit = json!({ "stream": stream.name, "config": config });
+            steps.push(step("update", edit));
+        }
         if self.nodes > 1 {
-            steps.push(step("", "meta_snapshot = {}"));
-            steps.push(step(
-                "The other servers take their snapshots within a minute.",
-                "run = \"65s\"",
-            ));
+            let comment = "The other servers take their snapshots within a minute.";
+            steps.extend([plain("meta_snapshot"), run("65s").with_comment(comment)]);
         }
 
         steps.extend([
-            step(
-                "Servers write the positions of consumers with a delay.",
-                "stop_workload = { only = \"consumers\" }",
-            ),
-            run(),
-            step("", "kill_all = {}"),
-            step("", "start_all = {}"),
+            stop("consumers")
+                .with_comment("Servers write the positions of consumers with a delay."),
+            run("3s"),
+            plain("kill_all"),
+            plain("start_all"),
         ]);
-        steps.extend(self.settle().chain([step("", "start_workload = {}")]));
+        steps.extend(settle(self.streams));
+        steps.push(plain("start_workload"));
         steps
     }
 
     /// The first node misses requests, and has to catch up from a snapshot of the meta group.
-    fn miss_changes(&self) -> Vec<String> {
+    fn miss_changes(&self) -> Vec<TypedStep> {
         let mut steps = vec![
-            step("", "stop = \"n1\""),
-            wait_ready(),
-            step(
-                "Many services create their streams and consumers at each start.",
-                "redeclare = {}",
-            ),
-            step("", "meta_snapshot = {}"),
-            step("", "start = \"n1\""),
+            step("stop", json!("n1")),
+            plain("wait_ready"),
+            plain("redeclare")
+                .with_comment("Many services create their streams and consumers at each start."),
+            plain("meta_snapshot"),
+            step("start", json!("n1")),
         ];
-        steps.extend(self.settle());
+        steps.extend(settle(self.streams));
         steps
     }
 
-    fn restore_on(&self, version: &Version) -> Vec<String> {
-        let before = [
-            "stop_workload = { only = \"consumers\" }",
-            "run = \"2s\"",
-            "stop_workload = { only = \"publishers\" }",
-            "backup_account = { as = \"saved\" }",
-            "kill_all = { wipe = true }",
+    fn restore_on(&self, version: &Version) -> Vec<TypedStep> {
+        let mut steps = vec![
+            stop("consumers"),
+            run("2s"),
+            stop("publishers"),
+            step("backup_account", json!({ "as": "saved" })),
+            step("kill_all", json!({ "wipe": true })),
         ];
-        let after = [
-            "wait_ready = {}",
-            "restore_account = { backup = \"saved\" }",
-            "start_workload = {}",
-        ];
-        let starts = (1..=self.nodes).map(|node| upgrade(node, version));
-        let plain = |text| step("", text);
-        before
-            .map(plain)
-            .into_iter()
-            .chain(starts)
-            .chain(after.map(plain))
-            .collect()
+        steps.extend((1..=self.nodes).map(|node| upgrade(node, version)));
+        steps.extend([
+            plain("wait_ready"),
+            step("restore_account", json!({ "backup": "saved" })),
+            plain("start_workload"),
+        ]);
+        steps
     }
 }

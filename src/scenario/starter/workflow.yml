@@ -10,6 +10,6 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - uses: OWNER/lifeboat/run@v0.1.4
+      - uses: OWNER/lifeboat/run@v0.2.0
         with:
           command: {command}

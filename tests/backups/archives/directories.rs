@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use lifeboat_archive::BackupLayout;
+use lifeboat_archive::internal::BackupLayout;
 use serde_json::json;
 
 use crate::support::context::TestContext;

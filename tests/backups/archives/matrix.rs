@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::model::SequencePair;
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
+use lifeboat_archive::internal::model::SequencePair;
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
 use lifeboat_harness::{Cluster, parse_version};
 use rstest::rstest;
 use serde_json::Value;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
 use lifeboat_harness::{Cluster, parse_version};
 use rstest::rstest;
 use serde_json::{Value, json};

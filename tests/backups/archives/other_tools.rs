@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use lifeboat_archive::{Archive, Level, MessageArchiveWriter, StreamState};
+use lifeboat_archive::internal::{Archive, Level, MessageArchiveWriter, StreamState};
 use lifeboat_wait::pause_for;
 use serde_json::json;
 

@@ -4,8 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{Archive, Level};
+use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_archive::internal::{Archive, Level};
 use lifeboat_harness::{Cluster, StoreArea};
 use rstest::rstest;
 use serde_json::json;

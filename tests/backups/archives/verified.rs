@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use lifeboat_archive::{ArchiveFormat, BackupLayout};
+use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
 use lifeboat_wait::{Probe, until};
 use rstest::rstest;
 use rustix::process::{Pid, Signal, kill_process};

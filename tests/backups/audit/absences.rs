@@ -63,10 +63,10 @@ async fn what_only_the_backups_have_is_a_finding_until_it_is_dismissed() {
         "critical stream-gone DELETED",
         "critical messages-gone PURGED",
         "critical messages-gone REFILLED",
-        "warning consumer-gone UNREAD",
+        "critical consumer-gone UNREAD",
     ];
     assert_eq!(audit(&context, &[]), expected);
-    let dismissed = ["--dismiss", "DEL*", "--dismiss", "UNREAD/billing"];
+    let dismissed = ["--accept", "DEL*", "--accept", "UNREAD/billing"];
     assert_eq!(audit(&context, &dismissed), expected[1..3]);
 }
 
@@ -103,5 +103,5 @@ async fn a_backup_after_a_loss_does_not_hide_it() {
     assert_eq!(audit(&context, &[]), expected);
     context.delete_stream("EMPTY").await;
     context.restore(&before.join("EMPTY"), None).await;
-    assert_eq!(audit(&context, &["--dismiss", "LONGER"]), [""; 0]);
+    assert_eq!(audit(&context, &["--accept", "LONGER"]), [""; 0]);
 }

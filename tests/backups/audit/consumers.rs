@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::audit::{Kind, Rules, check, observe};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::audit::{Kind, Rules, check, observe};
 use lifeboat_harness::StoreArea;
 use serde_json::json;
 

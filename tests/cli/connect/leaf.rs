@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions};
-use lifeboat_engine::jetstream::{ConnectSettings, Connection};
-use lifeboat_repository::{Recipients, Repository, Writer};
+use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
+use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection};
+use lifeboat_repository::internal::{Recipients, Repository, Writer};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
 
@@ -77,7 +77,7 @@ async fn small_messages_are_read_singly_and_a_large_one_in_a_snapshot() {
             (round.point.added_messages, round.snapshots.len()),
             (messages, snapshots)
         );
-        assert_eq!(round.missing, [""; 0]);
+        assert!(round.missing.is_empty(), "{:?}", round.missing);
     }
     let restore = [
         "restore",
@@ -124,14 +124,14 @@ async fn audits_configurations_and_plans_spare_the_link() {
     }
     for line in [
         "backup account b",
-        "audit --backups b",
+        "audit --backups b --allow unread-messages",
         "config save c --positions",
         "restore stream b/S --if-exists=replace --dry-run",
     ] {
         let line = format!("{line} --js-domain=hub -s {}", leaf.url);
         let called = leaf.lifeboat.call(&shlex::split(&line).unwrap());
         // COPY would get the restored message again.
-        let _done = called.expect_code(if line.starts_with("restore") { 12 } else { 0 });
+        let _done = called.expect_code(if line.starts_with("restore") { 15 } else { 0 });
         assert_link_stayed_up(&leaf);
     }
 }

@@ -244,7 +244,7 @@ async fn sends_a_token_together_with_credentials() {
             let _done = server.back_up(arguments, &[]).expect_code(0);
         }
         let arguments = ["--context", "both", "--creds", "missing"];
-        let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+        let stderr = server.back_up(&arguments, &[]).expect_code(2).stderr;
         assert!(
             stderr.contains("missing") && !stderr.contains("s3c"),
             "{stderr}"

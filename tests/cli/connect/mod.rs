@@ -91,11 +91,12 @@ impl Server {
         self.directory.path().join(name)
     }
 
-    /// Backs up the account, as an example of a command that connects.
+    /// Backs up the account, which may be empty, as an example of a command that connects.
     fn back_up(&self, arguments: &[&str], environment: &[(&str, &str)]) -> Called {
         let target = tempfile::tempdir().unwrap();
         let target = target.path().join("account");
-        let all = [&["backup", "account", target.to_str().unwrap()], arguments].concat();
+        let backup = ["backup", "account", target.to_str().unwrap()];
+        let all = [&backup[..], &["--allow", "no-streams"], arguments].concat();
         let mut command = self.lifeboat.command(&all);
         command.envs(environment.iter().copied());
         command.output().unwrap().into()
@@ -149,7 +150,7 @@ async fn accepts_an_nkey() {
     let arguments = ["--server", &server.url, "--nkey", seed.to_str().unwrap()];
     let _done = server.back_up(&arguments, &[]).expect_code(0);
     let arguments = ["--server", &server.url, "--nkey", "/no/such/file"];
-    let called = server.back_up(&arguments, &[]).expect_code(14);
+    let called = server.back_up(&arguments, &[]).expect_code(2);
     assert!(called.stderr.contains("/no/such/file"), "{}", called.stderr);
 }
 

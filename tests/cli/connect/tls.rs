@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lifeboat_engine::jetstream::{ConnectSettings, Connection, Tls};
+use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Tls};
 use lifeboat_harness::{Cluster, Runtime};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::ClientConfig;
@@ -94,7 +94,7 @@ async fn unreadable_system_certificates_matter_only_if_they_are_used() {
         "--tlsca",
         &path(&server, "ca.pem").replace("ca.pem", "server.key"),
     ];
-    let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+    let stderr = server.back_up(&arguments, &[]).expect_code(2).stderr;
     assert!(
         stderr.contains("server.key: expected certificates"),
         "{stderr}"

@@ -7,8 +7,8 @@ mod typed;
 use std::time::Duration;
 
 use async_nats::ConnectOptions;
-use lifeboat::model::{FindingKind, TestResult};
-use lifeboat::{Drill, RestoreTest};
+use lifeboat_check::model::{FindingKind, TestResult};
+use lifeboat_drill::{Drill, RestoreTest};
 use tokio::net::TcpStream;
 
 const SCENARIO: &str = "name = 'embedded'\nguarantee = 'restore-r1'\nabout = 'A test.'\ncluster = { nodes = 1 }\n\
@@ -63,7 +63,8 @@ async fn the_backup_of_a_drill_gets_a_restore_test() {
     let backup = directory.path().join("nightly");
     let program = env!("CARGO_BIN_EXE_lifeboat");
     let command = format!("'{program}' backup account '{}'", backup.display());
-    let drill = with_steps(&[PUBLISH, &format!("exec = {{ command = {command:?} }}")]);
+    let steps = format!("[[step]]\n{PUBLISH}\n[[step]]\nexec = {{ command = {command:?} }}");
+    let drill = Drill::parse(&format!("confine = false\n{SCENARIO}{steps}")).unwrap();
     let result = drill.artifacts(directory.path()).run().await.unwrap();
     result.ensure_passed().unwrap();
 

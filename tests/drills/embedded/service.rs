@@ -80,7 +80,7 @@ async fn crash_finds_an_early_acknowledgement(#[case] name: &str, #[case] passes
     let (subject, payload) = ORDER.split_once('=').unwrap();
     drill.send(subject, payload, 5).await?;
     drill.wait_consumed().await?;
-    drill.begin_fault(&fault.to_string()).await?;
+    drill.begin_fault(&fault).await?;
     drill.send(subject, payload, 3).await?;
     drill.end_fault().await?;
     drill.wait_consumed().await?;

@@ -1,9 +1,9 @@
 //! Mutations of the account at the end of a drill: settings, streams, consumers and probe messages.
 
-use lifeboat::checker::FindingKind::{
+use lifeboat_check::checker::FindingKind::{
     ConsumerMissing, Misconfigured, Position, ReplicaCount, SequenceReused, Unusable,
 };
-use lifeboat::history::{
+use lifeboat_check::history::{
     AccountFact, ConsumerState, Event, IntendedStream, Lookup, Presence, ProbeOutcome,
 };
 use serde_json::{Map, Value, json};

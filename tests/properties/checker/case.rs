@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::fmt::Debug;
 
-use lifeboat::checker::{FindingKind, StreamRules};
-use lifeboat::history::{Event, TimedEvent};
-use lifeboat_archive::model::Fingerprint;
+use lifeboat_archive::internal::model::Fingerprint;
+use lifeboat_check::checker::{FindingKind, StreamRules};
+use lifeboat_check::history::{Event, TimedEvent};
 
 use super::sample::{Sample, Stream};
 

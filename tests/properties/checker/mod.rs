@@ -12,8 +12,8 @@ mod workloads;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
-use lifeboat::checker::{CheckReport, check};
-use lifeboat::model::TestResult;
+use lifeboat_check::checker::{CheckReport, check};
+use lifeboat_check::model::TestResult;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat::checker::FindingKind::{
+use lifeboat_archive::internal::model::{Digest, Fingerprint, RetentionPolicy};
+use lifeboat_check::checker::FindingKind::{
     self, Altered, Damaged, Duplicated, MirrorBehind, Reordered, ReplicaCount, ReplicaDivergence,
     ReplicaIncomplete, Unexpected,
 };
-use lifeboat::history::{Event, LossScope};
-use lifeboat::model::StreamSource;
-use lifeboat_archive::model::{Digest, Fingerprint, RetentionPolicy};
+use lifeboat_check::history::{Event, LossScope};
+use lifeboat_check::model::StreamSource;
 
 use super::case::{Case, LOST, Mutation, Verdict, harmful};
 

@@ -1,7 +1,7 @@
 //! Mutations of conditional publishes, atomic batches, the jobs of workers, and power failures.
 
-use lifeboat::checker::FindingKind::{LostUpdate, Redelivered, TornBatch, Undelivered};
-use lifeboat::history::{ClientEvent, DiskEvent, Event, PublishOutcome};
+use lifeboat_check::checker::FindingKind::{LostUpdate, Redelivered, TornBatch, Undelivered};
+use lifeboat_check::history::{ClientEvent, DiskEvent, Event, PublishOutcome};
 
 use super::case::{Case, LOST, Mutation, Verdict, harmful};
 

@@ -238,7 +238,7 @@ table! {
         unnamed_restore(&["exec = { command = 'lifeboat backup account $LIFEBOAT_WORK/newer' }"])
         => is_inconclusive().because("it has several");
     purge_is_undone:
-        purged("--if-exists replace")
+        purged("--if-exists replace").may_destroy()
         => passes();
     purged_stream_is_skipped:
         purged("--if-exists skip")

@@ -41,7 +41,7 @@ table! {
         runbook(BACK_UP, DELETED, &format!("{RESTORE} --if-exists skip"))
         => passes().without_findings().loses_within(1..);
     replaced_under_load:
-        runbook(BACK_UP, &[], &format!("{RESTORE} --if-exists replace"))
+        runbook(BACK_UP, &[], &format!("{RESTORE} --if-exists replace")).may_destroy()
         => passes().without_findings().loses_within(1..);
     stream_that_was_deleted_before_the_backup_stays_deleted:
         Case::new(SETUP).run("500ms").step(DELETE_BUCKET).back_up(BACK_UP).lose_disks().restore(RESTORE).run("500ms")

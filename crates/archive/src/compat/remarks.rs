@@ -5,12 +5,41 @@
 
 use std::fmt;
 
+use crate::model::finding::{Findings, Topic, topics};
+
 /// Begins a note of a manifest about the messages that a consumer receives again.
 pub const REDELIVERY: &str = "after a restore, consumer";
 /// Begins an entry of `unexplained` about an account that counts more streams than it lists.
 pub const COUNTS_DIFFER: &str = "the account counts";
 /// Begins an entry of `unexplained` about an account whose streams could not be listed.
 pub const NOT_LISTED: &str = "the cluster has no meta leader, so it is unknown";
+
+/// Begins an entry of `unexplained` about a list of streams from a server that may be cut off from its cluster.
+pub const MAY_BE_CUT_OFF: &str = "the server may be cut off from its cluster";
+/// Part of an entry about queues that were too busy to follow.
+pub const JOBS_IN_TRANSIT: &str = "a job that workers kept passing on can be missing";
+/// Begins an entry in the record of a system whose resolver lists no accounts.
+pub const UNLISTED_JWTS: &str = "no resolver lists its accounts";
+
+/// Returns the findings for what a backup says that it lacks, and for its notes.
+pub fn findings_of(missing: &[String], notes: &[String]) -> Findings {
+    let mut findings = Findings::default();
+    findings.add_all(topics::BACKUP_REMARK, notes);
+    for entry in missing {
+        findings.add(topic_of_missing(entry), entry);
+    }
+    findings
+}
+
+fn topic_of_missing(entry: &str) -> Topic {
+    if entry.contains(JOBS_IN_TRANSIT) {
+        topics::JOBS_IN_TRANSIT
+    } else if entry.starts_with(UNLISTED_JWTS) {
+        topics::UNLISTED_JWTS
+    } else {
+        topics::INCOMPLETE_BACKUP
+    }
+}
 
 /// Whether a note of a manifest follows from the saved consumers, so that a new manifest or a plan derives it again.
 pub fn is_about_redelivery(note: &str) -> bool {
@@ -19,7 +48,9 @@ pub fn is_about_redelivery(note: &str) -> bool {
 
 /// Whether an entry of `unexplained` is about the list of streams, which a resumed backup requests again.
 pub fn is_about_listing(entry: &str) -> bool {
-    entry.starts_with(COUNTS_DIFFER) || entry.starts_with(NOT_LISTED)
+    [COUNTS_DIFFER, NOT_LISTED, MAY_BE_CUT_OFF]
+        .iter()
+        .any(|phrase| entry.starts_with(phrase))
 }
 
 /// How an entry of `missing` in the record of a system names its account. A space has to follow. An entry that begins with it

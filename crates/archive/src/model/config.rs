@@ -16,8 +16,7 @@ use serde_json::{Map, Value};
 pub use field_type::FieldType;
 pub use fields::{ConfigKind, Field};
 pub use views::{
-    ConfigJson, ConsumerConfig, RetentionPolicy, Storage, StreamConfig, links_mut, mirror_mut,
-    sources_mut,
+    ConsumerConfig, RetentionPolicy, Storage, StreamConfig, links_mut, mirror_mut, sources_mut,
 };
 
 /// Whether a stream accepts atomic batches.

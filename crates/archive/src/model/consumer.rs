@@ -65,7 +65,6 @@ pub fn filter_subjects(config: &Map<String, Value>) -> impl Iterator<Item = &str
 }
 
 /// Like [`filter_subjects`], with `>` for a consumer without a filter.
-#[doc(hidden)]
 pub fn filter_patterns(config: &Map<String, Value>) -> Vec<SubjectPattern> {
     let mut filters: Vec<_> = filter_subjects(config).flat_map(str::parse).collect();
     if filters.is_empty() {
@@ -81,7 +80,6 @@ pub fn is_durable(config: &Map<String, Value>) -> bool {
 }
 
 /// Whether a consumer with this configuration and without a position starts with new messages, or the last ones.
-#[doc(hidden)]
 pub fn starts_at_end(config: &Map<String, Value>) -> bool {
     let policy = config.get("deliver_policy").and_then(Value::as_str);
     policy.is_some_and(|policy| matches!(policy, "new" | "last" | "last_per_subject"))

@@ -5,17 +5,16 @@
 /// # Errors
 /// The reason, without any of the content, if the file has another encoding.
 pub fn decode_text(content: &[u8]) -> Result<String, &'static str> {
-    let utf16 = |content: &[u8], decode: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = content.as_chunks();
-        let units: Vec<u16> = pairs.iter().copied().map(decode).collect();
-        String::from_utf16(&units).ok().filter(|_| rest.is_empty())
-    };
-    let text = match content {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xEF, 0xBB, 0xBF, rest @ ..] | rest => str::from_utf8(rest).ok().map(str::to_owned),
-    };
-    text.ok_or("unknown text encoding; save the file as UTF-8")
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(content);
+    if is_malformed {
+        return Err("unknown text encoding; save the file as UTF-8");
+    }
+    Ok(text.into_owned())
+}
+
+/// Decodes a PEM file. Its blocks are ASCII, and the comments around them can have any encoding.
+pub fn decode_pem(content: &[u8]) -> String {
+    encoding_rs::UTF_8.decode(content).0.into_owned()
 }
 
 #[cfg(test)]
@@ -34,5 +33,10 @@ mod tests {
         }
         assert!(decode_text(b"a\xF6").is_err());
         assert!(decode_text(b"\xFF\xFEa").is_err());
+    }
+
+    #[test]
+    fn a_comment_in_latin_1_does_not_hide_a_certificate() {
+        assert!(decode_pem(b"# Z\xFCrich\n-----BEGIN").ends_with("\n-----BEGIN"));
     }
 }

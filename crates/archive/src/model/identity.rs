@@ -11,7 +11,6 @@ use super::continuity::{Counts, End, Mark, Relation, Sighting, relate_unordered}
 
 /// The result of a comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Identity {
     /// Evidence shows that both are the same.
     Same,
@@ -114,14 +113,6 @@ impl Life {
             last_time_ns: last_time_ns.filter(|time_ns| *time_ns > 0),
             dated_sequence: None,
         }
-    }
-
-    /// States that the last time can be that of this earlier sequence.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_dated_sequence(mut self, sequence: Option<u64>) -> Self {
-        self.dated_sequence = sequence;
-        self
     }
 
     /// Adds the sequences and times of some of its messages.

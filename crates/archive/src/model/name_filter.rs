@@ -2,6 +2,7 @@
 
 use glob::Pattern;
 
+use super::finding::{Finding, Findings, topics};
 use super::text::did_you_mean;
 
 /// Prefix of placeholder streams. While a stream is replaced, its placeholder rejects new messages. It stores
@@ -15,6 +16,10 @@ pub struct NameFilter {
     pub include: Vec<Pattern>,
     /// Excludes names that match one of these patterns.
     pub exclude: Vec<Pattern>,
+}
+
+fn is_name(pattern: &Pattern) -> bool {
+    Pattern::escape(pattern.as_str()) == pattern.as_str()
 }
 
 impl NameFilter {
@@ -41,9 +46,9 @@ impl NameFilter {
         )
     }
 
-    /// Describes each pattern of `include` that matches none of an account's streams.
-    #[doc(hidden)]
-    pub fn describe_unmatched<S: AsRef<str>>(&self, names: &[S]) -> Vec<String> {
+    /// Finds the patterns of `include` that match none of an account's streams. A pattern without wildcards names a stream that
+    /// the backup should have.
+    pub fn find_unmatched<S: AsRef<str>>(&self, names: &[S]) -> Findings {
         let matches = |pattern: &Pattern| names.iter().any(|name| pattern.matches(name.as_ref()));
         let unmatched = self.include.iter().filter(|pattern| !matches(pattern));
         let describe = |pattern: &Pattern| {
@@ -53,9 +58,19 @@ impl NameFilter {
                 .map(|prefix| format!("{prefix}{pattern}"));
             let bucket = buckets.find(|bucket| names.iter().any(|name| name.as_ref() == bucket));
             let suggestion = did_you_mean(bucket.as_deref().unwrap_or(pattern.as_str()), names);
-            format!("`{pattern}` matches nothing{suggestion}")
+            let text = format!("`{pattern}` matches nothing{suggestion}");
+            if is_name(pattern) {
+                Finding::new(topics::NO_STREAMS, text).of_stream(pattern.as_str())
+            } else {
+                Finding::new(topics::UNUSED_PATTERN, text)
+            }
         };
         unmatched.map(describe).collect()
+    }
+
+    /// Whether `include` names every stream that it selects, without wildcards.
+    pub fn has_only_names(&self) -> bool {
+        !self.include.is_empty() && self.include.iter().all(is_name)
     }
 
     /// Whether the filter has patterns, and so may exclude streams.

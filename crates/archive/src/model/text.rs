@@ -18,7 +18,6 @@ pub fn did_you_mean<S: AsRef<str>>(word: &str, names: &[S]) -> String {
 }
 
 /// Returns the name that the word is most likely a misspelling of.
-#[doc(hidden)]
 pub fn most_similar<'a, S: AsRef<str>>(word: &str, names: &'a [S]) -> Option<&'a str> {
     let similarity = |name: &str| strsim::jaro_winkler(word, name);
     names
@@ -29,11 +28,14 @@ pub fn most_similar<'a, S: AsRef<str>>(word: &str, names: &'a [S]) -> Option<&'a
 }
 
 /// Returns `A, B` for a few names, and `A, B, C, D, E, F and 2 more` for many.
-#[doc(hidden)]
 pub fn list_names<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
-    const MAX_NAMES: usize = 6;
+    list_first(6, names)
+}
+
+/// Lists names up to a limit, and counts the others.
+pub fn list_first<T: AsRef<str>>(limit: usize, names: impl IntoIterator<Item = T>) -> String {
     let mut names = names.into_iter();
-    let shown: Vec<_> = names.by_ref().take(MAX_NAMES).collect();
+    let shown: Vec<_> = names.by_ref().take(limit).collect();
     let shown: Vec<_> = shown.iter().map(AsRef::as_ref).collect();
     match names.count() {
         0 => shown.join(", "),

@@ -20,7 +20,6 @@ pub fn upstream_configs(config: &Map<String, Value>) -> impl Iterator<Item = (&s
 }
 
 /// Returns the configuration of a stream's mirror and of each of its sources, wherever their upstreams are.
-#[doc(hidden)]
 pub fn copy_configs(config: &Map<String, Value>) -> impl Iterator<Item = &Value> {
     StreamConfig::of(config).links()
 }
@@ -45,7 +44,6 @@ pub fn group_upstreams_first<T>(
 }
 
 /// Like [`group_upstreams_first`], for streams of several accounts. Each comes after its key and those of its upstreams.
-#[doc(hidden)]
 pub fn group_by_upstreams<K: Ord + Clone, T>(mut remaining: Vec<(K, Vec<K>, T)>) -> Vec<Vec<T>> {
     let streams = |group: Vec<(K, Vec<K>, T)>| group.into_iter().map(|one| one.2).collect();
     let mut groups = Vec::new();

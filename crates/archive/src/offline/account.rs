@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::account_part::AccountPart;
 use super::document::read_document;
-use super::durability::{PARTIAL_PREFIX, write_together};
+use super::durability::write_together;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::packed::check_unpacked;
+use super::packed::{check_unpacked, is_store};
 use super::staging::replace_json;
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
@@ -199,7 +199,6 @@ pub struct AccountFiles {
 }
 
 /// What stands between the stream and the time in the name of the directory with a replaced stream.
-#[doc(hidden)]
 pub const REPLACED_INFIX: &str = "-replaced-";
 
 impl AccountFiles {
@@ -243,7 +242,7 @@ impl AccountFiles {
             path: path.to_owned(),
             streams,
             // The hidden directory may have been renamed or copied.
-            is_unfinished: name.starts_with(PARTIAL_PREFIX)
+            is_unfinished: name.starts_with(files::PARTIAL_PREFIX)
                 || record.as_ref().is_some_and(AccountRecord::is_initial),
             record,
             unexpected,
@@ -259,6 +258,8 @@ pub(super) fn check_no_collection(path: &Path) -> Result<()> {
         "it is the backup of a system; use `lifeboat restore system`, or name the directory of one account in it"
     } else if let backups @ [_, ..] = &*backups_inside(path) {
         &describe_choice(backups)
+    } else if is_store(path) {
+        "it is a server's store, not a backup; `lifeboat salvage STORE --out DIR` turns it into one"
     } else {
         return Ok(());
     };
@@ -266,7 +267,6 @@ pub(super) fn check_no_collection(path: &Path) -> Result<()> {
 }
 
 /// Lists the backups of accounts and systems in a directory that is no backup itself, such as one for each night.
-#[doc(hidden)]
 pub fn backups_inside(path: &Path) -> Vec<PathBuf> {
     if files::has_stream(path) || (AccountFiles::is_account(path) && !has_only_replaced(path)) {
         return Vec::new();
@@ -310,7 +310,7 @@ fn list_directory(path: &Path) -> Result<(Vec<String>, Vec<String>)> {
         let path = entry.path();
         let is_named_like_stream = is_valid_name(&name) && !files::is_system_entry(&path);
         let is_stream = is_named_like_stream || files::has_stream(&path);
-        if is_stream && path.is_dir() && !name.starts_with(PARTIAL_PREFIX) {
+        if is_stream && path.is_dir() && !name.starts_with(files::PARTIAL_PREFIX) {
             streams.push(name);
         } else if name != LOST_AND_FOUND {
             others.push(name);

@@ -14,7 +14,6 @@ use crate::{ACCOUNT_FILE, DefectKind, Defects, is_valid_name};
 
 /// The selected streams of an account's backup. Their archives are not read.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct AccountStreams {
     /// The backups, by the stream's name in `backup.json`. The name of a directory only counts without that file.
     pub backups: BTreeMap<String, BackupFiles>,

@@ -10,7 +10,6 @@ use serde_json::{Map, Value};
 use super::account::{AccountFiles, check_no_collection};
 use super::consumers::{self, SavedConsumer, describe_missing};
 use super::digest::sha256;
-use super::durability::PARTIAL_PREFIX;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::packed::check_unpacked;
@@ -193,7 +192,7 @@ impl BackupFiles {
             return Err(OfflineError::not_a_backup(&self.path, reason));
         }
         let name = layout.directory().file_name().unwrap_or_default();
-        if name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
+        if name.to_string_lossy().starts_with(files::PARTIAL_PREFIX) {
             let detail = "it is unfinished, because the command that created it was interrupted";
             self.add_defect(DefectKind::Truncated, "the backup", detail);
         }

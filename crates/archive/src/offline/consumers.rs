@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::document::{DocumentError, read_document};
 use super::staging::Staging;
-use crate::model::SequencePair;
+use crate::model::{SequencePair, count, is_short_lived};
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 
 /// The newest version of the file. Version 1 is a list. Version 2 is an object, and added [`SaveReason::Advanced`].
@@ -67,6 +67,24 @@ impl SavedConsumer {
                 ..ConsumerState::default()
             },
         }
+    }
+
+    /// Describes the unacknowledged messages that lie before the ack floor, where a restored consumer does not look for them.
+    ///
+    /// Suppose that messages 1 to 3 are pending, a purge removes 2, and a client acknowledges 3. The server then reports an ack floor
+    /// of 3, and one outstanding acknowledgement. Nothing shows that it is message 1.
+    pub fn describe_skipped(&self) -> Option<String> {
+        let after_floor = self.delivered.stream.saturating_sub(self.ack_floor.stream);
+        let skipped = self.num_ack_pending.saturating_sub(after_floor);
+        (skipped > 0 && !is_short_lived(&self.config)).then(|| {
+            format!(
+                "consumer {} skips at least {} before sequence {} that it had not acknowledged; `lifeboat restore consumer` with \
+                 --if-exists replace and --sequence moves it back",
+                self.name,
+                count(skipped, "message"),
+                self.ack_floor.stream
+            )
+        })
     }
 
     /// Adds consumers to a new backup, in the oldest version that can express them. Returns the SHA-256 of the file.

@@ -39,7 +39,7 @@ pub fn convert(
     let metadata_sha256 = staging.write_metadata(&source.meta.config, &source.state)?;
     backup.source_positions()?.write(&staging)?;
     let original = backup.manifest.as_ref();
-    let manifest = Manifest {
+    let mut manifest = Manifest {
         format: options.format,
         last_sequence: source.state.last_seq,
         metadata_sha256,
@@ -51,6 +51,8 @@ pub fn convert(
             || time_text(Some(source.made_at_ns)),
             |original| original.taken_at.clone(),
         ),
+        notes: Some(backup.notes()),
+        origin: backup.origin(),
         ..Manifest::for_archive(
             &source.meta.name,
             &source.scan,
@@ -58,7 +60,7 @@ pub fn convert(
             archive_sha256,
         )
     };
-    manifest.write_from(&backup.origin(), &staging, backup.notes())?;
+    manifest.write(&staging)?;
     staging.commit(on_read)?;
     Ok(manifest)
 }

@@ -14,7 +14,6 @@ use crate::{ArchiveError, ReadCallback, Severity};
 
 /// The result of [`convert_account`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct AccountConversion {
     /// The manifests of the new backups, by the name of the stream.
     pub streams: Vec<Manifest>,

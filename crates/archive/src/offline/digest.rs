@@ -96,7 +96,6 @@ pub fn message_digest(message: &Message<'_>) -> [u64; 4] {
 }
 
 /// Computes a short digest of the subject and the payload, which a message keeps when it is published again.
-#[doc(hidden)]
 pub fn content_digest(message: &Message<'_>) -> u64 {
     let mut hasher = HighwayHasher::new(Key::default());
     hasher.append(&(message.subject.len() as u64).to_le_bytes());

@@ -4,31 +4,13 @@
 use std::fs::File;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::{io, thread};
+use std::thread;
 
 use super::error::{OfflineError, Result};
+use crate::files::sync_file;
 
-/// Prefix of the names of unfinished directories.
-pub const PARTIAL_PREFIX: &str = ".lifeboat-partial";
-/// Ends the name of an unfinished directory that is never committed.
-pub(super) const SCRATCH_SUFFIX: &str = ".scratch";
 /// The number of threads that wait for the disk together. File systems combine their syncs.
 const PARALLEL_SYNCS: usize = 16;
-
-/// Whether a path is in a scratch directory.
-#[doc(hidden)]
-pub fn is_scratch(path: &Path) -> bool {
-    let mut names = path.iter().map(|name| name.to_string_lossy());
-    names.any(|name| name.starts_with(PARTIAL_PREFIX) && name.ends_with(SCRATCH_SUFFIX))
-}
-
-/// Syncs a file through the handle that wrote it. Another handle can miss a failed write.
-pub(super) fn sync_file(file: &File, path: &Path) -> io::Result<()> {
-    if is_scratch(path) {
-        return Ok(());
-    }
-    file.sync_all()
-}
 
 /// Syncs the entries of a directory.
 pub(super) fn sync_directory(path: &Path) -> Result<()> {
@@ -63,16 +45,6 @@ pub(super) fn write_together<T: Sync>(
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_paths_in_scratch_directories_are_exempt() {
-        let is_exempt = |path: &str| is_scratch(Path::new(path));
-        assert!(is_exempt(
-            "/tmp/.lifeboat-partial.1.x.scratch/ORDERS/backup.json"
-        ));
-        assert!(!is_exempt("/backups/.lifeboat-partial.1.x/backup.json"));
-        assert!(!is_exempt("/backups/monday.scratch/ORDERS"));
-    }
 
     #[test]
     fn a_failed_write_of_any_thread_is_reported() {

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value, json};
 
 use super::digest::sha256;
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::{Staging, replace_json};
-use crate::model::{ConsumerPosition, Origin};
+use crate::model::{ConsumerPosition, Origin, is_zero};
 use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
 
 /// The manifest version that we write. Version 2 added the notes, and version 3 the account.
@@ -18,73 +18,15 @@ const VERSION: u32 = 3;
 /// Version 4 added `drill`. Only the backups of drills get it, so that earlier releases refuse those, and read all others.
 const DRILL_VERSION: u32 = 4;
 
-/// The content of the file. The notes are not a field of [`Manifest`], which other programs construct.
-#[derive(Serialize, Deserialize)]
-pub(super) struct ManifestFile {
-    #[serde(flatten)]
-    manifest: Manifest,
-    /// Absent in version 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) notes: Option<Vec<String>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) salvage: Option<SalvageRecord>,
-    #[serde(flatten)]
-    pub(super) facts: ArchiveFacts,
-    #[serde(default)]
-    origin: Origin,
-    /// A damaged name must not pass for that of another account.
-    #[serde(default)]
-    origin_sha256: String,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    drill: bool,
-}
-
-/// What else a manifest says of its archive, for commands that have no time to read that.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[doc(hidden)]
-#[non_exhaustive]
-pub struct ArchiveFacts {
-    /// Those of its consumers that servers delete.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub temporary_consumers: BTreeSet<String>,
-    /// The number of sequences that only its index has. A restored stream can leave them out.
-    #[serde(default, skip_serializing_if = "is_zero")]
-    pub late_sequences: u64,
-    /// The last sequence of the stream when the backup began. After it, a repair adds only the messages that it needs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub start_sequence: Option<u64>,
-}
-
-fn digest_of(origin: &Origin) -> String {
-    sha256(&serde_json::to_vec(origin).unwrap_or_default())
-}
-
 /// What a salvage has lost, so that a later one with more sources can continue.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(super) struct SalvageRecord {
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SalvageRecord {
     /// Not set if it is unknown.
     pub(super) account: Option<String>,
     /// The first and the last sequence of each range. The last one is not set if the end of the stream is unknown.
     pub(super) lost_sequences: Vec<(u64, Option<u64>)>,
     pub(super) lost_consumers: BTreeSet<String>,
     pub(super) lost_positions: BTreeSet<String>,
-}
-
-impl ManifestFile {
-    pub(super) fn origin(&self) -> Origin {
-        let is_intact = self.origin_sha256 == digest_of(&self.origin);
-        let mut origin = if is_intact {
-            self.origin.clone()
-        } else {
-            Origin::default()
-        };
-        origin.is_drill = self.drill;
-        origin
-    }
-
-    pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
-        read_document(path, DRILL_VERSION, compat::upgrade_manifest).map(|(file, _)| file)
-    }
 }
 
 /// What a backup contains, with the checksums to verify it.
@@ -144,6 +86,61 @@ pub struct Manifest {
     pub taken_at: String,
     /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`.
     pub lifeboat: String,
+    /// What its users should know, although nothing is missing. Absent in version 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notes: Option<Vec<String>>,
+    /// Set if a salvage has written the backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub salvage: Option<SalvageRecord>,
+    /// The consumers in the archive that servers delete.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub temporary_consumers: BTreeSet<String>,
+    /// The number of sequences that only the archive's index has. A restored stream can leave them out.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub late_sequences: u64,
+    /// The last sequence of the stream when the backup began. After it, a repair adds only the messages that it needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_sequence: Option<u64>,
+    /// The account of the stream. It is unknown before version 3.
+    #[serde(
+        flatten,
+        serialize_with = "write_origin",
+        deserialize_with = "read_origin"
+    )]
+    pub origin: Origin,
+}
+
+/// The keys of [`Manifest::origin`] in the file.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredOrigin {
+    origin: Origin,
+    /// A damaged name must not pass for that of another account.
+    origin_sha256: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    drill: bool,
+}
+
+fn write_origin<S: Serializer>(origin: &Origin, serializer: S) -> Result<S::Ok, S::Error> {
+    let stored = StoredOrigin {
+        origin: origin.clone(),
+        origin_sha256: digest_of(origin),
+        drill: origin.is_drill,
+    };
+    stored.serialize(serializer)
+}
+
+fn read_origin<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Origin, D::Error> {
+    let mut stored = StoredOrigin::deserialize(deserializer)?;
+    if stored.origin_sha256 != digest_of(&stored.origin) {
+        stored.origin = Origin::default();
+    }
+    stored.origin.is_drill = stored.drill;
+    Ok(stored.origin)
+}
+
+fn digest_of(origin: &Origin) -> String {
+    sha256(&serde_json::to_vec(origin).unwrap_or_default())
 }
 
 impl Manifest {
@@ -170,69 +167,30 @@ impl Manifest {
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
-        ManifestFile::read(path).map(|file| file.manifest)
+        read_document(path, DRILL_VERSION, compat::upgrade_manifest).map(|(manifest, _)| manifest)
     }
 
-    /// Writes the manifest with the notes of the backup. This seals it, so all other files have to be written.
+    /// Writes the manifest. This seals the backup, so all other files have to be written.
     ///
     /// # Errors
     /// Fails if the file can't be written.
-    pub fn write(&self, staging: &Staging, notes: Vec<String>) -> Result<()> {
-        self.write_from(&Origin::default(), staging, notes)
-    }
-
-    /// Like [`Manifest::write`], with the account of the stream.
-    ///
-    /// # Errors
-    /// Fails if the file can't be written.
-    pub fn write_from(&self, origin: &Origin, staging: &Staging, notes: Vec<String>) -> Result<()> {
-        self.write_with(origin, staging, notes, None)
-    }
-
-    /// Like [`Manifest::write_from`], with further facts.
-    #[doc(hidden)]
-    pub fn write_with_facts(
-        &self,
-        origin: &Origin,
-        staging: &Staging,
-        notes: Vec<String>,
-        facts: ArchiveFacts,
-    ) -> Result<()> {
-        let file = ManifestFile {
-            facts,
-            ..self.to_file(origin, notes)
-        };
-        staging.write_json(MANIFEST_FILE, &file).map(drop)
-    }
-
-    pub(super) fn write_with(
-        &self,
-        origin: &Origin,
-        staging: &Staging,
-        notes: Vec<String>,
-        salvage: Option<SalvageRecord>,
-    ) -> Result<()> {
-        let file = ManifestFile {
-            salvage,
-            ..self.to_file(origin, notes)
-        };
-        staging.write_json(MANIFEST_FILE, &file).map(drop)
-    }
-
-    fn to_file(&self, origin: &Origin, notes: Vec<String>) -> ManifestFile {
-        let mut manifest = self.clone();
-        if origin.is_drill {
-            manifest.version = DRILL_VERSION;
+    pub fn write(&mut self, staging: &Staging) -> Result<()> {
+        if self.origin.is_drill {
+            self.version = DRILL_VERSION;
         }
-        ManifestFile {
-            manifest,
-            drill: origin.is_drill,
-            notes: Some(notes),
-            salvage: None,
-            facts: ArchiveFacts::default(),
-            origin: origin.clone(),
-            origin_sha256: digest_of(origin),
+        staging.write_json(MANIFEST_FILE, self).map(drop)
+    }
+
+    /// Returns the fields that commands print. They end with `lifeboat`; the later ones are only for Lifeboat itself.
+    pub fn to_output(&self) -> Map<String, Value> {
+        let mut output = Map::new();
+        for (key, value) in json!(self).as_object().into_iter().flatten() {
+            output.insert(key.clone(), value.clone());
+            if key == "lifeboat" {
+                break;
+            }
         }
+        output
     }
 
     /// Whether the manifest proves that the backup is complete. It does not if the backup was converted from one
@@ -269,9 +227,9 @@ pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
 
 fn update_manifest(directory: &Path, update: impl FnOnce(&mut Manifest)) -> Result<()> {
     let path = BackupLayout::at(directory).manifest();
-    let mut file = ManifestFile::read(&path).map_err(|error| error.into_error(&path))?;
-    update(&mut file.manifest);
-    replace_json(&path, &file).map(drop)
+    let mut manifest = Manifest::read(&path).map_err(|error| error.into_error(&path))?;
+    update(&mut manifest);
+    replace_json(&path, &manifest).map(drop)
 }
 
 /// How the messages of a backup were read.
@@ -285,14 +243,6 @@ pub enum BackupMethod {
     Messages,
 }
 
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde passes the field by reference"
-)]
-fn is_zero(count: &u64) -> bool {
-    *count == 0
-}
-
 /// The archive that another one was converted from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceArchive {
@@ -304,4 +254,50 @@ pub struct SourceArchive {
     pub archive_sha256: Option<String>,
     /// Whether the original had a manifest that proved it complete.
     pub sealed: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn manifest_of_drill() -> Manifest {
+        let mut manifest = Manifest {
+            notes: Some(Vec::new()),
+            start_sequence: Some(7),
+            ..Manifest::default()
+        };
+        manifest.origin.account = Some(String::from("APP"));
+        manifest.origin.is_drill = true;
+        manifest
+    }
+
+    #[test]
+    fn a_damaged_account_is_unknown() {
+        let manifest = manifest_of_drill();
+        let mut stored = json!(manifest);
+        assert_eq!(stored["drill"], true);
+        assert_eq!(Manifest::deserialize(&stored).unwrap(), manifest);
+
+        stored["origin"]["account"] = json!("APQ");
+        let origin = Manifest::deserialize(&stored).unwrap().origin;
+        assert_eq!((origin.account, origin.is_drill), (None, true));
+    }
+
+    #[test]
+    fn the_output_lacks_only_the_internal_fields() {
+        let manifest = manifest_of_drill();
+        let (stored, output) = (json!(manifest), manifest.to_output());
+        let keys = stored.as_object().unwrap().keys();
+        let internal: Vec<_> = keys.filter(|key| !output.contains_key(*key)).collect();
+        assert_eq!(
+            internal,
+            [
+                "notes",
+                "start_sequence",
+                "origin",
+                "origin_sha256",
+                "drill"
+            ]
+        );
+    }
 }

@@ -8,10 +8,9 @@ use super::account_streams::open_streams;
 use super::backup_files::BackupFiles;
 use super::consumers::SaveReason;
 use super::edit::Edit;
-use super::manifest::{ArchiveFacts, BackupMethod, Manifest, ManifestFile};
+use super::manifest::{BackupMethod, Manifest};
 use super::of_drill::find_backup_of_drill;
 use super::system_files::SystemFiles;
-use crate::BackupLayout;
 use crate::model::{Origin, Retention, count};
 
 impl BackupFiles {
@@ -20,51 +19,41 @@ impl BackupFiles {
         let Some(manifest) = &self.manifest else {
             return self.edit().iter().map(Edit::describe).collect();
         };
-        match self.manifest_file().and_then(|file| file.notes) {
-            Some(notes) => notes,
+        match &manifest.notes {
+            Some(notes) => notes.clone(),
             None => self.notes_of_version_1(manifest),
         }
     }
 
     /// Returns the account of the stream. That of earlier releases and other tools is unknown.
     pub fn origin(&self) -> Origin {
-        let file = self.manifest.as_ref().and_then(|_| self.manifest_file());
-        file.map(|file| file.origin()).unwrap_or_default()
+        let origin = self.manifest.as_ref().map(|manifest| &manifest.origin);
+        origin.cloned().unwrap_or_default()
     }
 
-    /// Returns what else the manifest says of the archive.
-    #[doc(hidden)]
-    pub fn archive_facts(&self) -> ArchiveFacts {
-        self.manifest_file()
-            .map(|file| file.facts)
-            .unwrap_or_default()
+    /// Returns [`Manifest::start_sequence`].
+    pub fn start_sequence(&self) -> Option<u64> {
+        self.manifest.as_ref()?.start_sequence
     }
 
     /// Whether a salvage has written it.
-    #[doc(hidden)]
     pub fn is_salvage(&self) -> bool {
-        self.manifest_file()
-            .is_some_and(|file| file.salvage.is_some())
+        let manifest = self.manifest.as_ref();
+        manifest.is_some_and(|manifest| manifest.salvage.is_some())
     }
 
     /// Returns the sequences that a salvage has found in no source intact, without an unknown end.
-    #[doc(hidden)]
     pub fn damaged_sequences(&self) -> crate::Sequences {
-        let record = self.manifest_file().and_then(|file| file.salvage);
-        let last_sequence = self.manifest.as_ref().map_or(0, |own| own.last_sequence);
         let mut damaged = crate::Sequences::new();
-        for (first, last) in record.into_iter().flat_map(|record| record.lost_sequences) {
-            damaged.insert_range(first..=last.unwrap_or(last_sequence).min(last_sequence));
+        if let Some(manifest) = &self.manifest
+            && let Some(record) = &manifest.salvage
+        {
+            let end = manifest.last_sequence;
+            for (first, last) in &record.lost_sequences {
+                damaged.insert_range(*first..=last.unwrap_or(end).min(end));
+            }
         }
         damaged
-    }
-
-    fn manifest_file(&self) -> Option<ManifestFile> {
-        let directory = match self.path.is_dir() {
-            true => &self.path,
-            false => self.archive_path.parent()?,
-        };
-        ManifestFile::read(&BackupLayout::at(directory).manifest()).ok()
     }
 
     /// Such manifests have no notes, and their backups were not repaired.

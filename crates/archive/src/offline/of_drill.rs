@@ -14,13 +14,11 @@ const MAX_DEPTH: u32 = 2;
 const MARK_FILE: &str = ".lifeboat-drill";
 
 /// Records that the archives in a directory come from a drill.
-#[doc(hidden)]
 pub fn mark_directory_of_drill(directory: &Path) -> io::Result<()> {
     fs::write(directory.join(MARK_FILE), "")
 }
 
 /// Returns the first such stream in the backup of a stream, an account or a system. It skips what it can't read.
-#[doc(hidden)]
 pub fn find_backup_of_drill(path: &Path) -> Option<PathBuf> {
     if path.is_file() {
         let is_marked = path.with_file_name(MARK_FILE).is_file();

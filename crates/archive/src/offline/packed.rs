@@ -1,4 +1,4 @@
-//! Detects a backup or data directory that was packed with tar. It has to be unpacked first.
+//! Detects input that needs another step first: a backup or data directory that was packed with tar, or a server's store.
 
 use std::io::{BufRead as _, BufReader, Read};
 use std::path::Path;
@@ -22,6 +22,21 @@ pub(super) fn check_unpacked(path: &Path) -> Result<()> {
         return Err(OfflineError::invalid(path.display(), reason));
     }
     Ok(())
+}
+
+/// Whether a directory has `streams/STREAM` of a server below it: it is a `store_dir`, its `jetstream`, or an account in there.
+pub(super) fn is_store(path: &Path) -> bool {
+    let is_account =
+        |directory: &Path| has_entry(&directory.join("streams"), files::has_stored_config);
+    !files::has_stream(path)
+        && (is_account(path)
+            || has_entry(path, is_account)
+            || has_entry(&path.join("jetstream"), is_account))
+}
+
+fn has_entry(directory: &Path, condition: impl Fn(&Path) -> bool) -> bool {
+    let entries = files::list(directory).unwrap_or_default();
+    entries.iter().any(|entry| condition(&entry.path()))
 }
 
 /// Whether one of the first entries of a tar file belongs to such a directory. Fails if it is not a tar file.

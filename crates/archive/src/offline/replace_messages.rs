@@ -29,7 +29,8 @@ use crate::{
 /// Fails if the target exists, or a source is damaged or not sealed. The target is not created then.
 pub fn replace_messages(
     backup: &BackupFiles,
-    (messages, live): (&Archive, &Sequences),
+    messages: &Archive,
+    live: &Sequences,
     taken_at: OffsetDateTime,
     target: &Path,
 ) -> Result<Manifest> {
@@ -64,7 +65,7 @@ pub fn replace_messages(
         let (scan, config) = (&source.scan, &source.meta.config);
         notes.extend(describe_repeated_deliveries(messages, scan, config, saved)?);
     }
-    let manifest = Manifest {
+    let mut manifest = Manifest {
         last_sequence: source.state.last_seq,
         metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
         saved_consumers_sha256,
@@ -74,9 +75,11 @@ pub fn replace_messages(
         missing: original.missing.clone(),
         server: original.server.clone(),
         taken_at: time_text(Some(source.made_at_ns)),
+        notes: Some(notes),
+        origin: backup.origin(),
         ..Manifest::for_archive(&source.meta.name, &source.scan, bytes, sha256)
     };
-    manifest.write_from(&backup.origin(), &staging, notes)?;
+    manifest.write(&staging)?;
     staging.commit(None)?;
     Ok(manifest)
 }

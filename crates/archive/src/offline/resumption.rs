@@ -61,7 +61,7 @@ pub fn describe_repeated_deliveries(
 
 impl Resumption {
     /// The beginning of each sentence of [`Self::notes`].
-    pub const NOTE_PREFIX: &str = crate::compat::remarks::REDELIVERY;
+    pub(crate) const NOTE_PREFIX: &str = crate::compat::remarks::REDELIVERY;
 
     /// Completes the states of `consumers`, which are those of the backup's assessment.
     ///

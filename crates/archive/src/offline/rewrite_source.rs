@@ -10,9 +10,9 @@ use time::OffsetDateTime;
 
 use super::backup_files::BackupFiles;
 use super::digest::{DigestWriter, MessageDigest};
-use super::durability::sync_file;
 use super::error::{OfflineError, Result};
 use super::info::deleted;
+use crate::files::sync_file;
 use crate::model::config::{ConsumerConfig, StreamConfig};
 use crate::write::{IndexFile, write_tar_with};
 use crate::{
@@ -129,7 +129,6 @@ impl RewriteSource {
     }
 
     /// Writes the smallest block archive: the messages, the consumers and the configuration, without an index.
-    #[doc(hidden)]
     pub fn write_compact<W: Write + Send + 'static>(&self, output: W) -> Result<W> {
         let written = write_tar_with(self.stream(), IndexFile::Omitted, output, &mut |_| {});
         Ok(written?)

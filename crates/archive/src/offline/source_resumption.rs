@@ -31,6 +31,7 @@ pub struct SourceResumption {
     last_time: Option<String>,
     notes: Vec<String>,
     doubts: Vec<String>,
+    repeats: Vec<String>,
 }
 
 /// The newest message of a source in an archive.
@@ -106,6 +107,7 @@ impl SourceResumption {
                     let index = reads_index && (newest.is_some() || !is_replicated);
                     resumption.resume(source, position, newest, index);
                 }
+                (None, None) if has_chosen_start(backup, source) => {}
                 (None, None) => resumption.resume_by_time(source, is_only_input),
             }
         }
@@ -120,6 +122,11 @@ impl SourceResumption {
     /// Returns those [notes](Self::notes) that say that a source can skip messages.
     pub fn doubts(&self) -> &[String] {
         &self.doubts
+    }
+
+    /// Returns those [notes](Self::notes) that say that a source can copy messages again.
+    pub fn repeats(&self) -> &[String] {
+        &self.repeats
     }
 
     /// Whether the archive has to be written with [`Self::add_index`].
@@ -207,7 +214,7 @@ impl SourceResumption {
         if source["opt_start_seq"].as_u64().unwrap_or(0) == 0 {
             self.starts.insert(SourcePositions::key(source), 1);
         }
-        self.notes.push(format!(
+        self.add_repeat(format!(
             "source {} is copied again from its start: the stream was behind it during the backup, and has none of \
              its messages that shows how far",
             name(source)
@@ -218,7 +225,7 @@ impl SourceResumption {
     fn resume_by_time(&mut self, source: &mut Value, is_only_input: bool) {
         let time = self.last_time.clone().filter(|_| is_only_input);
         if let Some(start @ 1..) = source["opt_start_seq"].as_u64() {
-            return self.notes.push(format!(
+            return self.add_repeat(format!(
                 "source {} continues at its opt_start_seq {start}, because the backup does not have its position; messages that \
                  the stream had removed can be copied again",
                 name(source)
@@ -241,14 +248,25 @@ impl SourceResumption {
         self.notes.extend(self.doubts.last().cloned());
     }
 
+    fn add_repeat(&mut self, text: String) {
+        self.notes.push(text.clone());
+        self.repeats.push(text);
+    }
+
     fn announce(&mut self, source: &Value, repeated: u64) {
-        self.notes.push(format!(
+        self.add_repeat(format!(
             "up to {} of source {} that the stream had removed may be copied again, because the server continues \
              after the newest one that remains",
             count(repeated, "message"),
             name(source)
         ));
     }
+}
+
+/// Whether the user has given a source a start that it did not have in the backup.
+fn has_chosen_start(backup: &BackupFiles, source: &Value) -> bool {
+    let is_changed = |saved| !StreamConfig::of(saved).sources().contains(source);
+    source["opt_start_seq"].as_u64() > Some(0) && backup.config().is_some_and(is_changed)
 }
 
 fn name(source: &Value) -> &str {

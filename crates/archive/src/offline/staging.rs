@@ -7,17 +7,17 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
 use tempfile::TempDir;
 
 use super::abandoned::{local_prefix, lock_directory, remove_abandoned};
 use super::digest::sha256;
-use super::durability::{PARTIAL_PREFIX, SCRATCH_SUFFIX, sync_directory, sync_file};
+use super::durability::sync_directory;
 use super::error::{OfflineError, Result};
-use crate::files;
+use crate::files::{self, PARTIAL_PREFIX, PRIVATE_MODE, SCRATCH_SUFFIX, sync_file};
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
 
 /// Ends the names from [`Staging::create_transient`], which are scratch directories too.
@@ -71,13 +71,11 @@ impl Staging {
     }
 
     /// Creates an unfinished directory for a `target` that the caller moves away before the commit.
-    #[doc(hidden)]
     pub fn create_successor(target: &Path) -> Result<Self> {
         Self::create_in(target.parent().unwrap_or(Path::new(".")), target)
     }
 
     /// Creates a directory inside `parent` that is never committed. Nothing in it is synced.
-    #[doc(hidden)]
     pub fn create_scratch(parent: &Path) -> Result<Self> {
         fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
         Self::create_with_suffix(parent, parent, SCRATCH_SUFFIX)
@@ -86,7 +84,6 @@ impl Staging {
     /// Like [`Staging::create_scratch`], for backups from a source whose SHA-256 the caller checks. Their archives are not hashed
     /// again, neither when they are read nor by `replace_messages`, so no backup may leave the directory. Every read still
     /// checks the frames and the records.
-    #[doc(hidden)]
     pub fn create_transient(parent: &Path) -> Result<Self> {
         fs::create_dir_all(parent).map_err(OfflineError::io("creating", parent))?;
         Self::create_with_suffix(parent, parent, TRANSIENT_SUFFIX)
@@ -133,7 +130,6 @@ impl Staging {
     }
 
     /// Leaves the syncs of [`Staging::write_json`] to the commit, which must not be [`commit_directory`] then.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_deferred_syncs(mut self) -> Self {
         self.defers_syncs = true;
@@ -156,10 +152,8 @@ impl Staging {
     }
 
     /// Takes a written file, so that the caller does not wait for the disk now.
-    #[doc(hidden)]
     pub fn sync_at_commit(&self, file: File, path: PathBuf) {
-        let mut unsynced = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
-        unsynced.push((file, path));
+        self.unsynced.lock().push((file, path));
     }
 
     /// Writes `backup.json`, from which the `nats` CLI reads the stream's configuration and state.
@@ -181,10 +175,9 @@ impl Staging {
     }
 
     /// Begins a commit in steps, for callers that wait for the disk in other threads.
-    #[doc(hidden)]
     pub fn sync(mut self) -> Result<SyncedStaging> {
         let unsynced = std::mem::take(&mut self.unsynced).into_inner();
-        for (file, path) in unsynced.unwrap_or_else(PoisonError::into_inner) {
+        for (file, path) in unsynced {
             sync_file(&file, &path).map_err(OfflineError::io("writing", &path))?;
         }
         sync_directory(self.path()).map(|()| SyncedStaging(self))
@@ -193,7 +186,6 @@ impl Staging {
 
 /// An unfinished directory whose files and entries are on the disk.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct SyncedStaging(Staging);
 
 impl SyncedStaging {
@@ -212,7 +204,6 @@ impl SyncedStaging {
 
 /// A directory whose name can still be lost in a power failure.
 #[derive(Debug)]
-#[doc(hidden)]
 #[must_use]
 pub struct RenamedStaging {
     parent: PathBuf,
@@ -256,7 +247,7 @@ fn forget_unfinished(path: &Path) -> bool {
 }
 
 fn change_unfinished<T>(change: impl FnOnce(&mut Vec<PathBuf>) -> T) -> T {
-    change(&mut UNFINISHED.lock().unwrap_or_else(PoisonError::into_inner))
+    change(&mut UNFINISHED.lock())
 }
 
 fn to_json(path: &Path, value: &impl Serialize) -> Result<Vec<u8>> {
@@ -268,15 +259,8 @@ fn to_json(path: &Path, value: &impl Serialize) -> Result<Vec<u8>> {
 pub(super) fn replace_json(path: &Path, value: &impl Serialize) -> Result<String> {
     let directory = path.parent().unwrap_or(Path::new("."));
     let text = to_json(path, value)?;
-    let mut file = tempfile::Builder::new()
-        .prefix(PARTIAL_PREFIX)
-        .tempfile_in(directory)
-        .map_err(OfflineError::io("creating a file in", directory))?;
-    file.write_all(&text)
-        .and_then(|()| sync_file(file.as_file(), path))
+    files::write_atomically(path, &text, PRIVATE_MODE)
         .map_err(OfflineError::io("writing", path))?;
-    file.persist(path)
-        .map_err(|error| OfflineError::io("replacing", path)(error.error))?;
     sync_directory(directory)?;
     Ok(sha256(&text))
 }
@@ -415,7 +399,7 @@ mod tests {
         assert!(is_transient(&archive));
         assert!(!is_transient(&plain.path().join("stream.tar.s2")));
         assert!(!is_transient(&parent.path().join("stream.tar.s2")));
-        assert!(super::super::durability::is_scratch(&archive));
+        assert!(files::is_scratch(&archive));
         drop(transient);
         assert!(!is_transient(&archive));
     }

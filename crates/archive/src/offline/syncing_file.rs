@@ -8,7 +8,6 @@ use std::thread::{self, JoinHandle};
 const SYNC_INTERVAL: usize = 32 << 20;
 
 /// A file that a separate thread syncs repeatedly. Its writer has to flush it, and then to sync the rest.
-#[doc(hidden)]
 pub struct SyncingFile<'a> {
     file: &'a File,
     unsynced_bytes: usize,

@@ -71,7 +71,6 @@ pub struct AccountEntry {
 /// Where a login is kept. It has no secret.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum LoginSource {
     /// A context of the `nats` CLI.
     Context(String),
@@ -105,14 +104,12 @@ fn is_portable(letter: char) -> bool {
 
 impl SystemRecord {
     /// Whether a sentence names an account, and not one whose name extends that by a further word.
-    #[doc(hidden)]
     pub fn mentions(&self, text: &str, account: &str) -> bool {
         let names = self.accounts.values().map(|entry| entry.name.as_str());
         AccountMention(account).is_in(text, names)
     }
 
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
-    #[doc(hidden)]
     pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
         let is_ignored = |text: &str| {
             self.accounts.iter().any(|(id, one)| {

@@ -15,7 +15,6 @@ use crate::{DefectKind, Defects, Level, ReadCallback, files};
 
 /// The files of a system's backup.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SystemFiles {
     /// The directory of the backup.
     pub path: PathBuf,
@@ -117,7 +116,6 @@ impl SystemFiles {
 
 /// The report of the verification of a system's backup.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SystemReport {
     /// The worst result of the system and its accounts.
     pub result: VerifyResult,

@@ -130,7 +130,6 @@ impl Absence<'_> {
 
 impl BackupFiles {
     /// Describes the consumers that a backup without a manifest lacks, or can lack. They may have been ephemeral.
-    #[doc(hidden)]
     pub fn describe_unsaved_consumers(&self, scan: &Scan) -> Option<String> {
         let counted = self
             .state()

@@ -84,28 +84,23 @@ pub struct StreamSummary {
     pub archive: Option<ArchiveSummary>,
 }
 
-/// Reads and summarizes every stream of an account's backup.
-///
-/// # Errors
-/// Fails if a file can't be read. Defects are part of the summary.
-pub fn inspect_account(
-    account: &AccountFiles,
-    on_read: Option<&ReadCallback>,
-) -> Result<AccountInfo> {
-    let report = verify_account(account, Level::Content, on_read)?;
-    let streams = report.streams.iter().map(|stream| StreamSummary {
-        stream: stream.stream.clone().unwrap_or_default(),
-        result: stream.result,
-        archive: stream.archive,
-    });
-    Ok(AccountInfo {
-        result: report.result,
-        unfinished: account.is_unfinished,
-        streams: streams.collect(),
-        missing: describe_defects(&report, Severity::Missing),
-        damage: describe_defects(&report, Severity::Damage),
-        record: account.record.clone(),
-    })
+impl AccountInfo {
+    /// Summarizes the verification of an account's backup.
+    pub fn of(account: &AccountFiles, report: &AccountReport) -> Self {
+        let streams = report.streams.iter().map(|stream| StreamSummary {
+            stream: stream.stream.clone().unwrap_or_default(),
+            result: stream.result,
+            archive: stream.archive,
+        });
+        Self {
+            result: report.result,
+            unfinished: account.is_unfinished,
+            streams: streams.collect(),
+            missing: describe_defects(report, Severity::Missing),
+            damage: describe_defects(report, Severity::Damage),
+            record: account.record.clone(),
+        }
+    }
 }
 
 /// Describes the defects of one severity: those of the account first, then those of its streams.

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use super::draft::{Draft, DraftFinding, Part};
-use super::finding::FindingKind;
+use super::draft::Draft;
+use super::finding::{Finding, FindingKind, Part};
 use super::index::Config;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Event, Lookup, OBSERVED};
 use crate::model::TestResult;
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::Retention;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 /// What a stream shows after it has lost messages.
 pub(super) const LOSSES: [FindingKind; 5] = [
@@ -50,7 +50,7 @@ enum Cause<'a> {
 
 impl Cause<'_> {
     /// Whether a finding can follow from this cause in a part.
-    fn explains(&self, part: &Part, finding: &DraftFinding) -> bool {
+    fn explains(&self, part: &Part, finding: &Finding) -> bool {
         match self {
             Self::NotSaved { stream } | Self::NotRestored { stream } => finding
                 .parts

@@ -1,59 +1,13 @@
-//! Collects the findings of a drill, each with the parts that it concerns. The public report has only their texts.
+//! Collects the findings of a drill, each with the parts that it concerns.
 
-use std::fmt;
-
-use super::finding::{CheckReport, Finding, FindingKind, Metrics};
+use super::finding::{CheckReport, Finding, FindingKind, Metrics, Part};
 use crate::model::TestResult;
-use lifeboat_archive::model::count;
-
-/// What a finding or a line of the coverage is about.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Part {
-    Stream(String),
-    Consumer { stream: String, name: String },
-    App(String),
-}
-
-impl Part {
-    pub(crate) fn consumer(stream: &str, name: &str) -> Self {
-        Self::Consumer {
-            stream: stream.to_owned(),
-            name: name.to_owned(),
-        }
-    }
-
-    /// The stream that it is or belongs to.
-    pub(crate) fn stream(&self) -> Option<&str> {
-        match self {
-            Self::Stream(stream) | Self::Consumer { stream, .. } => Some(stream),
-            Self::App(_) => None,
-        }
-    }
-}
-
-impl fmt::Display for Part {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Stream(name) => write!(f, "stream {name}"),
-            Self::Consumer { stream, name } => write!(f, "consumer {name} of {stream}"),
-            Self::App(name) => write!(f, "app {name}"),
-        }
-    }
-}
-
-#[derive(Debug)]
-pub(crate) struct DraftFinding {
-    /// The first part is named before the text, or all if they are streams. A finding about the whole drill has none.
-    pub(crate) parts: Vec<Part>,
-    pub(crate) kind: FindingKind,
-    pub(crate) result: TestResult,
-    pub(crate) text: String,
-}
+use lifeboat_archive::internal::model::count;
 
 /// A report while the checks run.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
-    pub(crate) findings: Vec<DraftFinding>,
+    pub(crate) findings: Vec<Finding>,
     pub(crate) metrics: Metrics,
 }
 
@@ -86,26 +40,14 @@ impl Draft {
     }
 
     /// Words the sorted findings. The result is that of the first one, or `pass` without findings.
-    pub(crate) fn finish(self) -> CheckReport {
-        let result = self
-            .findings
-            .first()
-            .map_or(TestResult::Pass, |worst| worst.result);
-        let findings = self.findings.into_iter().map(|finding| Finding {
-            kind: finding.kind,
-            result: finding.result,
-            text: match &*finding.parts {
-                [Part::Stream(_), Part::Stream(_), ..] => {
-                    let names = Vec::from_iter(finding.parts.iter().filter_map(Part::stream));
-                    format!("streams {}: {}", names.join(", "), finding.text)
-                }
-                [part, ..] => format!("{part}: {}", finding.text),
-                [] => finding.text,
-            },
-        });
+    pub(crate) fn finish(mut self) -> CheckReport {
+        self.findings.iter_mut().for_each(Finding::name_parts);
         CheckReport {
-            result,
-            findings: findings.collect(),
+            result: self
+                .findings
+                .first()
+                .map_or(TestResult::Pass, |worst| worst.result),
+            findings: self.findings,
             metrics: self.metrics,
         }
     }
@@ -144,11 +86,9 @@ impl<'r> Subject<'r> {
     }
 
     fn add(&mut self, kind: FindingKind, result: TestResult, text: &str) {
-        self.report.findings.push(DraftFinding {
+        self.report.findings.push(Finding {
             parts: self.parts.clone(),
-            kind,
-            result,
-            text: text.to_owned(),
+            ..Finding::new(kind, result, text)
         });
     }
 

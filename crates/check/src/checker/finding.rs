@@ -1,6 +1,7 @@
 //! What the checkers return: findings and metrics.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,66 @@ pub struct Finding {
     pub result: TestResult,
     /// What was violated and where, with numbers and an example.
     pub text: String,
+    /// What the finding concerns. Empty for the whole drill, and in a result that was read from a file.
+    #[serde(skip)]
+    pub(crate) parts: Vec<Part>,
+}
+
+impl Finding {
+    /// Creates a finding about the whole drill.
+    pub fn new(kind: FindingKind, result: TestResult, text: &str) -> Self {
+        Self {
+            kind,
+            result,
+            text: text.to_owned(),
+            parts: Vec::new(),
+        }
+    }
+
+    /// Begins the text with the first part, or with all parts if they are streams.
+    pub(super) fn name_parts(&mut self) {
+        if let [Part::Stream(_), Part::Stream(_), ..] = &*self.parts {
+            let names: Vec<_> = self.parts.iter().filter_map(Part::stream).collect();
+            self.text = format!("streams {}: {}", names.join(", "), self.text);
+        } else if let Some(part) = self.parts.first() {
+            self.text = format!("{part}: {}", self.text);
+        }
+    }
+}
+
+/// What a finding or a line of the coverage is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Part {
+    Stream(String),
+    Consumer { stream: String, name: String },
+    App(String),
+}
+
+impl Part {
+    pub(crate) fn consumer(stream: &str, name: &str) -> Self {
+        Self::Consumer {
+            stream: stream.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    /// The stream that it is or belongs to.
+    pub(crate) fn stream(&self) -> Option<&str> {
+        match self {
+            Self::Stream(stream) | Self::Consumer { stream, .. } => Some(stream),
+            Self::App(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Stream(name) => write!(f, "stream {name}"),
+            Self::Consumer { stream, name } => write!(f, "consumer {name} of {stream}"),
+            Self::App(name) => write!(f, "app {name}"),
+        }
+    }
 }
 
 /// The metrics of a drill.

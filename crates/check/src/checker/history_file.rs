@@ -6,7 +6,7 @@ use super::index::HistoryIndex;
 use super::rules::Rules;
 use super::state::Model;
 use super::thinning::Survey;
-use super::verdict::{Checked, judge};
+use super::verdict::{CheckOutput, judge};
 use crate::history::{HistoryError, TimedEvent, visit_history};
 use crate::model::TestResult;
 
@@ -14,8 +14,7 @@ use crate::model::TestResult;
 const THIN_FROM_BYTES: u64 = 10 << 20;
 
 /// Checks and measures the history in a file.
-#[doc(hidden)]
-pub fn check_file(rules: &Rules, path: &Path) -> Result<Checked, HistoryError> {
+pub fn check_file(rules: &Rules, path: &Path) -> Result<CheckOutput, HistoryError> {
     let read = |visit: &mut dyn FnMut(TimedEvent)| visit_history(path, visit)?.map_or(Ok(()), Err);
     if path
         .metadata()
@@ -33,7 +32,7 @@ pub fn check_file(rules: &Rules, path: &Path) -> Result<Checked, HistoryError> {
 pub(crate) fn confirm_pass<E>(
     rules: &Rules,
     read: impl Fn(&mut dyn FnMut(TimedEvent)) -> Result<(), E>,
-) -> Result<Option<Checked>, E> {
+) -> Result<Option<CheckOutput>, E> {
     let Some(mut survey) = Survey::new(rules) else {
         return Ok(None);
     };
@@ -50,5 +49,5 @@ pub(crate) fn confirm_pass<E>(
         }
     }
     let checked = judge(&Model::new(rules, &index));
-    Ok((checked.0.result == TestResult::Pass).then_some(checked))
+    Ok((checked.report.result == TestResult::Pass).then_some(checked))
 }

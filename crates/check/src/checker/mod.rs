@@ -13,7 +13,6 @@ mod finding;
 mod history_file;
 mod index;
 mod metrics;
-mod record;
 mod rules;
 mod run;
 mod runbook;
@@ -26,21 +25,19 @@ pub use coverage::Coverage;
 pub use delivery::{DeliveryMetrics, MessageStory, Moment, Party};
 pub use finding::{CheckReport, Finding, FindingKind, Metrics};
 pub use metrics::{LostMessage, StreamLosses, WriteOutage};
-pub use record::RunRecord;
 pub use rules::{Rules, StreamRules};
+pub use run::Run;
 pub use verdict::check;
 
-#[doc(hidden)]
 pub use {
     apps::{Activity, SilentConsumer},
     checks::{consumer_violations, stream_changes},
     history_file::check_file,
     index::{HistoryIndex, Replica, StreamIndex},
-    metrics::{RecoveryMetrics, count_consumed, losses, recovery_span, waited_span, write_outage},
-    run::{DamagedResult, Run},
+    metrics::{RecoveryMetrics, count_consumed, losses, recovery_span, write_outage},
     runbook::RunbookFailure,
     state::{Model, Reason},
-    verdict::{Checked, Details, judge},
+    verdict::{CheckOutput, judge},
 };
 
 #[cfg(test)]

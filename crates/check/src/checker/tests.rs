@@ -13,7 +13,7 @@ use crate::history::{
 };
 use crate::model::StreamSource;
 use crate::model::TestResult;
-use lifeboat_archive::model::{
+use lifeboat_archive::internal::model::{
     ConsumerPosition, Digest, Fingerprint, Retention, RetentionPolicy, SequencePair,
 };
 use std::time::Duration;
@@ -106,6 +106,12 @@ impl HistoryBuilder {
                 result: StepResult::Done,
             },
         ]);
+        self
+    }
+
+    fn step(&mut self, number: usize, text: &str) -> &mut Self {
+        let text = text.into();
+        self.events.push(Event::StepStarted { number, text });
         self
     }
 
@@ -237,6 +243,20 @@ fn recovery_point_is_the_age_of_the_oldest_message_that_the_fault_destroyed() {
     assert_eq!(measured.destroyed_in_recovery, 2);
     // An event takes a microsecond: two more of message 4, eight of the next two, and two of the step.
     assert_eq!(measured.recovery_point_seconds, Some(12e-6));
+}
+
+#[test]
+fn messages_during_an_earlier_deletion_are_not_destroyed_by_the_recovery() {
+    let mut history = HistoryBuilder::new();
+    history.publish(1..=3).backup(3).fault().publish(4..=5);
+    history.step(2, "delete_stream");
+    let deletion = Event::DeleteStarted { stream: S.into() };
+    history.events.push(deletion);
+    history.publish(6..=6).step(3, "restore").restore(3);
+    let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
+    let metrics = RecoveryMetrics::measure(&Model::new(&rules, &HistoryIndex::new(&events))).0;
+    assert_eq!(check(&rules, &events).metrics.lost, 3);
+    assert_eq!(metrics.destroyed_in_recovery, 0);
 }
 
 fn rules(lost: LossScope, replicas: usize) -> Rules {
@@ -794,11 +814,13 @@ fn a_restart_is_no_restore_of_a_stream_that_goes_on(
     add(&mut history, &|_| OutsideOperation::Restarted);
     history.stream.truncate(kept);
     let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
-    let (report, details) = verdict::judge(&state::Model::new(
+    let CheckOutput {
+        report, coverage, ..
+    } = verdict::judge(&state::Model::new(
         &rules,
         &index::HistoryIndex::new(&events),
     ));
-    let gaps = details.coverage[0].unchecked.join("; ");
+    let gaps = coverage[0].unchecked.join("; ");
     assert_eq!(kinds(&report), []);
     assert_eq!(gaps.contains("changed no stream"), is_idle, "{gaps}");
 }
@@ -842,8 +864,8 @@ fn a_loss_shows_only_the_restore_that_has_ended_it(#[case] before: &str, #[case]
     add(&mut history, &|_| OutsideOperation::Restarted);
     let (rules, events) = (rules(LossScope::AfterBackup, 1), history.end(&[unchanged]));
     let index = index::HistoryIndex::new(&events);
-    let (_, details) = verdict::judge(&state::Model::new(&rules, &index));
-    let gaps = details.coverage[0].unchecked.join("; ");
+    let CheckOutput { coverage, .. } = verdict::judge(&state::Model::new(&rules, &index));
+    let gaps = coverage[0].unchecked.join("; ");
     assert_eq!(gaps.contains("changed no stream"), is_idle, "{gaps}");
 }
 

@@ -15,7 +15,7 @@ use crate::history::{
     AccountFact, AckOutcome, Event, LossScope, OutsideOperation, ProbeOutcome, PubAck,
     PublishOutcome, TimedEvent, number_of,
 };
-use lifeboat_archive::model::{Digest, Fingerprint};
+use lifeboat_archive::internal::model::{Digest, Fingerprint};
 
 /// One acknowledgement in this time is kept. So shorter write outages are rounded up to it.
 const SAMPLE_US: u64 = 10_000;
@@ -159,6 +159,8 @@ impl Survey {
                 | AccountFact::DeliveryGap { .. }
                 | AccountFact::MaxDestroyed { .. }
                 | AccountFact::RepeatsAllowed
+                | AccountFact::EvidenceRequired
+                | AccountFact::CreationTime { .. }
                 | AccountFact::PayloadSize { .. }
                 | AccountFact::MustCheck { .. }
                 | AccountFact::UndeclaredGone { .. }

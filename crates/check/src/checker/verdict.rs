@@ -6,13 +6,11 @@
 //! publishes, and otherwise to all streams together. A mirror or source needs as many messages to compare, unless its
 //! upstream is a queue or a bucket, which stores fewer.
 
-use serde::{Deserialize, Serialize};
-
 use super::apps::AppMetrics;
 use super::coverage::Coverage;
 use super::delivery::DeliveryMetrics;
-use super::draft::{Draft, DraftFinding, Part};
-use super::finding::{CheckReport, FindingKind};
+use super::draft::Draft;
+use super::finding::{CheckReport, Finding, FindingKind, Part};
 use super::index::HistoryIndex;
 use super::metrics::RecoveryMetrics;
 use super::rules::Rules;
@@ -22,37 +20,27 @@ use super::{apps, causes, checks, coverage, delivery, metrics};
 use crate::compat::remarks::step_failure;
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, TestResult};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
-/// What `result.json` has beside the [`RunRecord`](super::RunRecord), which can get no more fields.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-#[doc(hidden)]
-pub struct Details {
-    /// Not set in the results of the first releases.
-    pub recovery: Option<RecoveryMetrics>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+/// The fields of a [`Run`](super::Run) that follow from its history.
+#[derive(Debug)]
+pub struct CheckOutput {
+    pub report: CheckReport,
+    pub recovery: RecoveryMetrics,
     pub apps: Vec<AppMetrics>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<DeliveryMetrics>,
     pub coverage: Vec<Coverage>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<RunbookFailure>,
-    /// The versions that the nodes ran.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
 }
 
-/// The report of a drill, and what is stored beside it.
-pub type Checked = (CheckReport, Details);
-
 /// Checks the history of a drill.
 pub fn check(rules: &Rules, events: &[TimedEvent]) -> CheckReport {
-    judge(&Model::new(rules, &HistoryIndex::new(events))).0
+    judge(&Model::new(rules, &HistoryIndex::new(events))).report
 }
 
 /// Checks and measures a drill.
-pub fn judge(model: &Model<'_>) -> Checked {
+pub fn judge(model: &Model<'_>) -> CheckOutput {
     let mut report = Draft::default();
     check_steps(model.index.events, &mut report);
     check_scope(model, &mut report);
@@ -61,26 +49,29 @@ pub fn judge(model: &Model<'_>) -> Checked {
     let delivery = delivery::check(model, &mut report);
     checks::check(model, &mut report);
     let apps = apps::check(model, &mut report);
-    let recovery = Some(metrics::check(model, &mut report));
+    let recovery = metrics::check(model, &mut report);
     if model.index.has_ended_early() {
         ignore_liveness(model.rules.lost, &mut report.findings);
     }
     ignore_lag(&model.index.not_awaited, &mut report.findings);
     let coverage = coverage::check(model, &mut report);
+    if model.index.has_never_begun() {
+        report
+            .findings
+            .retain(|finding| finding.kind != FindingKind::NotChecked);
+    }
     report.sort();
     let cause = runbook::find_failure(model, &report);
     causes::put_first(model, &mut report);
-    (
-        report.finish(),
-        Details {
-            recovery,
-            apps,
-            delivery,
-            coverage,
-            cause,
-            servers: model.index.server_versions.clone(),
-        },
-    )
+    CheckOutput {
+        report: report.finish(),
+        recovery,
+        apps,
+        delivery,
+        coverage,
+        cause,
+        servers: model.index.server_versions.clone(),
+    }
 }
 
 /// Mentions what the drill does not judge. If that is all streams, it shows nothing.
@@ -134,7 +125,7 @@ fn check_scope(model: &Model<'_>, report: &mut Draft) {
 
 /// Makes findings that do not concern safety inconclusive. If a step did not run, the cluster may not have reached
 /// the state that the scenario expects, but safety violations are still failures.
-fn ignore_liveness(lost: LossScope, findings: &mut [DraftFinding]) {
+fn ignore_liveness(lost: LossScope, findings: &mut [Finding]) {
     for finding in findings {
         let is_safety = match finding.kind.safety() {
             Safety::Always => true,
@@ -148,7 +139,7 @@ fn ignore_liveness(lost: LossScope, findings: &mut [DraftFinding]) {
 }
 
 /// Makes the lag of mirrors and consumers inconclusive if the drill has not waited for them.
-fn ignore_lag(not_awaited: &[Part], findings: &mut [DraftFinding]) {
+fn ignore_lag(not_awaited: &[Part], findings: &mut [Finding]) {
     const LAGS: [FindingKind; 3] = [
         FindingKind::MirrorBehind,
         FindingKind::Undelivered,

@@ -1,4 +1,4 @@
-//! Applies tables of renamed keys to JSON documents, in both directions.
+//! Applies tables of renamed keys to stored JSON documents.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -36,7 +36,7 @@ pub fn upgrade(document: &mut Value, table: &[Key]) {
             let Some(mut value) = object.shift_remove(key.old) else {
                 return;
             };
-            translate(&mut value, &key.values.iter().copied());
+            translate(&mut value, key.values);
             object.entry(key.new).or_insert(value);
         });
     }
@@ -56,20 +56,6 @@ pub fn parse_upgraded<T: DeserializeOwned>(
         }
         serde_json::from_value(upgraded)
     })
-}
-
-/// Writes the old keys beside the current ones. A key that exists keeps its value.
-pub fn add_old_keys(document: &mut Value, table: &[Key]) {
-    // Inner keys first, so that the copy of an object has its old keys too.
-    for key in table.iter().rev() {
-        for_each_object(document, key.at, &mut |object| {
-            let Some(mut value) = object.get(key.new).cloned() else {
-                return;
-            };
-            translate(&mut value, &key.values.iter().map(|&(old, new)| (new, old)));
-            object.entry(key.old).or_insert(value);
-        });
-    }
 }
 
 /// Calls `change` for each object at a path, see [`Key::at`].
@@ -96,13 +82,10 @@ pub fn for_each_object(
     }
 }
 
-fn translate(
-    value: &mut Value,
-    pairs: &(impl Iterator<Item = (&'static str, &'static str)> + Clone),
-) {
+fn translate(value: &mut Value, pairs: &[(&str, &str)]) {
     if let Value::Array(items) = value {
         (items.iter_mut()).for_each(|item| translate(item, pairs));
-    } else if let Some((_, to)) = pairs.clone().find(|(from, _)| value == from) {
-        *value = Value::from(to);
+    } else if let Some((_, to)) = pairs.iter().find(|(from, _)| value == from) {
+        *value = Value::from(*to);
     }
 }

@@ -10,11 +10,6 @@ pub(crate) const NOT_EXCUSED: &str = "; not excused: ";
 /// Begins the message about a file of a later release.
 pub(crate) const UNSUPPORTED: &str = "unsupported format";
 
-/// Returns the stream that a part of the coverage names, unless it is a consumer or an application.
-pub fn stream_of_part(name: &str) -> Option<&str> {
-    name.strip_prefix("stream ")
-}
-
 /// The parts of `ExpectedResult::because`.
 pub(crate) struct Because<'a> {
     /// The cause of the known failure, with the last measured version if that is older.

@@ -7,7 +7,7 @@ use super::cluster::ClusterState;
 use super::command::CommandRecord;
 use super::outcome::PubAck;
 use super::service::ServiceFact;
-use lifeboat_archive::model::{ConsumerPosition, Fingerprint};
+use lifeboat_archive::internal::model::{ConsumerPosition, Fingerprint};
 
 /// A fact about the streams and consumers of the account.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -49,19 +49,15 @@ pub enum AccountFact {
         streams: Vec<String>,
     },
     /// A stream has durable consumers that the scenario does not declare, and that no application has created or read.
-    #[doc(hidden)]
     UndeclaredConsumers {
         stream: String,
         consumers: Vec<String>,
     },
     /// The servers did not list the consumers of a stream, or the streams, so undeclared ones are unknown.
-    #[doc(hidden)]
     Unlisted { stream: Option<String> },
     /// A stream that the scenario does not declare is gone, although nothing deleted it, or although a restore followed.
-    #[doc(hidden)]
     UndeclaredGone { stream: String },
     /// The servers have another account with JetStream, which the drill does not use.
-    #[doc(hidden)]
     UnusedAccount { name: String },
     /// A stream was created whose settings the checkers need.
     StreamCreated {
@@ -88,7 +84,6 @@ pub enum AccountFact {
         is_external: bool,
     },
     /// A step asked for other settings of a consumer.
-    #[doc(hidden)]
     ConsumerUpdated {
         stream: String,
         consumer: String,
@@ -97,13 +92,10 @@ pub enum AccountFact {
         last_sequence: Option<u64>,
     },
     /// A step is about to delete a consumer.
-    #[doc(hidden)]
     ConsumerDeleted { stream: String, consumer: String },
     /// A work queue or interest stream still had messages after the time in which servers remove completed ones.
-    #[doc(hidden)]
     CleanupTimedOut { stream: String },
     /// After a failed step, the drill did not wait until a mirror or a consumer had caught up.
-    #[doc(hidden)]
     NotAwaited {
         stream: String,
         consumer: Option<String>,
@@ -121,10 +113,8 @@ pub enum AccountFact {
         ttl: Option<String>,
     },
     /// The size of all those messages.
-    #[doc(hidden)]
     InitialSize { stream: String, bytes: u64 },
     /// The size of the workload's payloads, for a stream with `max_bytes` that has no [`AccountFact::StreamCreated`].
-    #[doc(hidden)]
     PayloadSize { stream: String, bytes: u64 },
     /// A consumer starts at its position in that backup.
     InitialConsumer {
@@ -167,7 +157,6 @@ pub enum AccountFact {
         text: String,
     },
     /// The messages of a stream are not judged.
-    #[doc(hidden)]
     Unjudged {
         /// Name of the stream.
         stream: String,
@@ -175,20 +164,27 @@ pub enum AccountFact {
         reason: String,
     },
     /// A fact about the work of the applications.
-    #[doc(hidden)]
     Service(ServiceFact),
     /// The command of a step has ended.
-    #[doc(hidden)]
     Command(Box<CommandRecord>),
     /// The cluster that the drill leaves. Recorded only if all steps succeeded.
-    #[doc(hidden)]
     FinalCluster(Box<ClusterState>),
     /// The scenario accepts unhealthy servers at its end.
-    #[doc(hidden)]
     UnhealthyAllowed,
     /// A node runs a version that none has run before.
-    #[doc(hidden)]
     ServerVersion { version: String },
+    /// The result is inconclusive if the drill does not know which backup a script restored, which user it had, or whether the
+    /// workers of a service did their work exactly once.
+    EvidenceRequired,
+    /// The members of a group still named different leaders after the time in which they elect one.
+    AgreementTimedOut,
+    /// The creation time that the servers report at the end for a stream that nothing has created again.
+    CreationTime {
+        /// Name of the stream.
+        stream: String,
+        /// The time in RFC 3339.
+        at: String,
+    },
 }
 
 /// A stream as the scenario declares it, changed by its steps and its expectations.
@@ -213,7 +209,6 @@ pub struct IntendedStream {
 
 impl IntendedStream {
     /// A stream without consumers that exists and works.
-    #[doc(hidden)]
     pub fn new(name: String, config: Map<String, Value>) -> Self {
         Self {
             name,
@@ -246,7 +241,6 @@ pub struct IntendedConsumer {
 
 impl IntendedConsumer {
     /// A new consumer that a client reads.
-    #[doc(hidden)]
     pub fn new(name: String, presence: Presence, config: Map<String, Value>) -> Self {
         Self {
             name,

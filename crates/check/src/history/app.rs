@@ -6,10 +6,9 @@ use serde_json::{Map, Value};
 use super::command::Denial;
 use super::instance::{DependencyCall, InstanceEvent};
 use super::outcome::PublishOutcome;
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// Why a publish of an application is rejected if no stream receives it.
-#[doc(hidden)]
 pub const NO_RESPONDERS: &str = "no responders";
 
 /// An event of an application.
@@ -82,34 +81,25 @@ pub enum AppEvent {
         config: Map<String, Value>,
     },
     /// It published to the subject of a stream, and asked for no acknowledgement.
-    #[doc(hidden)]
     Sent(AppPublish),
     /// Its last response to a delivery was a `+TERM`.
-    #[doc(hidden)]
     Terminated(AppAck),
     /// A fault kept a delivery from it.
-    #[doc(hidden)]
     DeliveryDropped(AppDelivery),
     /// It asked a server to reset a consumer, and the server did not refuse.
-    #[doc(hidden)]
     ConsumerReset(AppReset),
     /// Its user lacks a permission.
-    #[doc(hidden)]
     Denied(Denial),
     /// One of its instances starts or ends, while the application as a whole keeps running.
-    #[doc(hidden)]
     Instance(InstanceEvent),
     /// A fault has hit a call to one of its dependencies.
-    #[doc(hidden)]
     Called(DependencyCall),
     /// The number of calls to its dependencies since its first delivery.
-    #[doc(hidden)]
     CallsCounted(u64),
 }
 
 impl AppEvent {
     /// Whether it can occur for every message.
-    #[doc(hidden)]
     pub fn is_frequent(&self) -> bool {
         !matches!(
             self,
@@ -122,12 +112,9 @@ impl AppEvent {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Roles {
-    #[doc(hidden)]
     pub publishes: Option<bool>,
-    #[doc(hidden)]
     pub consumes: Option<bool>,
     /// Whether it needs no connection then, like a client that a test has dropped.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_disconnect: bool,
 }
@@ -136,65 +123,49 @@ pub struct Roles {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppPublish {
     /// When the application sent it, before the server received it.
-    #[doc(hidden)]
     pub sent_at_us: u64,
-    #[doc(hidden)]
     pub subject: String,
-    #[doc(hidden)]
     pub payload: Digest,
     /// The size of its subject, headers and payload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub bytes: Option<u64>,
     /// Digests of its headers as it was sent, and without those of conditions and batches, which servers can remove. Not set if
     /// a server changes them in other ways.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub headers: Option<[Digest; 2]>,
     /// Whether it increments a counter, so that the stream stores the sum.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_counter: bool,
     /// The time of a single schedule (RFC 3339), at which the stream removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub due: Option<String>,
     /// The subject to which the server publishes it, if it is a schedule.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub target: Option<String>,
     /// Whether a fast batch acknowledged it without a sequence. Its outcome counts as unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_unplaced: bool,
     /// The header `Nats-Msg-Id`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub id: Option<String>,
     /// The header `Nats-TTL`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub ttl: Option<String>,
     /// Whether the acknowledgement is that of an earlier message with the same id.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_duplicate: bool,
     /// An acknowledgement always names its stream.
-    #[doc(hidden)]
     pub outcome: PublishOutcome,
 }
 
 /// A consumer that an application uses.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AppConsumer {
-    #[doc(hidden)]
     pub stream: String,
-    #[doc(hidden)]
     pub name: String,
 }
 
 impl AppConsumer {
-    #[doc(hidden)]
     pub fn new(stream: &str, name: &str) -> Self {
         Self {
             stream: stream.to_owned(),
@@ -206,55 +177,41 @@ impl AppConsumer {
 /// A delivery to an application.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppDelivery {
-    #[doc(hidden)]
     pub consumer: AppConsumer,
-    #[doc(hidden)]
     pub sequence: u64,
     /// Number of deliveries of this message to this consumer, as counted by the server.
-    #[doc(hidden)]
     pub attempt: u64,
-    #[doc(hidden)]
     pub subject: String,
     /// The consumer sequence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub number: Option<u64>,
     /// When the stream stored the message, in nanoseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub time_ns: Option<i64>,
     /// Not set if the consumer delivers only headers.
-    #[doc(hidden)]
     pub payload: Option<Digest>,
     /// The newest instance of the application when the connection began. Not set for clients that the drill does not start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub instance: Option<u32>,
 }
 
 /// The response of an application to a delivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppAck {
-    #[doc(hidden)]
     pub consumer: AppConsumer,
-    #[doc(hidden)]
     pub sequence: u64,
     /// Whether the consumer is done with the message. Otherwise the application rejected it, or needs more time.
-    #[doc(hidden)]
     pub is_final: bool,
     /// Whether it only asks for more time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_progress: bool,
     /// The delivery of the message to which it responds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub attempt: Option<u64>,
 }
 
 /// A request that moves a consumer back or forward.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct AppReset {
     pub consumer: AppConsumer,
     /// The next sequence to deliver. With 0, the consumer returns to its ack floor.
@@ -266,64 +223,47 @@ pub struct AppReset {
 /// Messages that a purge, a deletion or a rollup may have removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppRemoval {
-    #[doc(hidden)]
     pub stream: String,
     /// Not set for all subjects.
-    #[doc(hidden)]
     pub filter: Option<String>,
-    #[doc(hidden)]
     pub first: u64,
-    #[doc(hidden)]
     pub last: u64,
     /// Whether the message after `last` replaced them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_rollup: bool,
     /// Set if a server confirmed it: all of them that were acknowledged before this time are gone, but for `keep`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub certain_until_us: Option<u64>,
     /// The number of the newest ones that a purge keeps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub keep: Option<u64>,
 }
 
 /// The part of a consumer's configuration that decides which messages it needs, and for how long.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerRules {
-    #[doc(hidden)]
     pub is_ephemeral: bool,
-    #[doc(hidden)]
     pub filters: Vec<String>,
     /// Whether each message needs its own acknowledgement.
-    #[doc(hidden)]
     pub acks_each: bool,
-    #[doc(hidden)]
     pub max_deliver: Option<u64>,
     #[serde(default)]
-    #[doc(hidden)]
     pub ack_policy: String,
     /// The last sequence that it skips, if its configuration shows that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub starts_after: Option<u64>,
     /// Whether it delivers only the last message of each subject from before its creation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_selective: bool,
     /// Whether the application asked for these settings, and did not just look them up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub is_requested: bool,
     /// All settings of a durable consumer, when it was requested and at the end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub config: Option<Map<String, Value>>,
 }
 
 impl ConsumerRules {
-    #[doc(hidden)]
     pub fn from_config(config: &Map<String, Value>) -> Self {
         let rules = crate::model::ConsumerRules(config);
         Self {
@@ -342,7 +282,6 @@ impl ConsumerRules {
     }
 
     /// Also keeps the configuration of a durable consumer, for a comparison.
-    #[doc(hidden)]
     pub fn with_config(config: Map<String, Value>, is_requested: bool) -> Self {
         let rules = Self::from_config(&config);
         Self {

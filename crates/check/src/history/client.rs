@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::app::AppRemoval;
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// An event of conditional publishes, atomic batches or workers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

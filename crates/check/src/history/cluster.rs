@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// The reports of the servers that run, and that no partition isolates.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ClusterState {
     /// The size of the meta group, with the servers that are away. A standalone server counts as one.
     pub peers: usize,
@@ -22,7 +21,6 @@ pub struct ClusterState {
 
 /// A stream, or one of its durable consumers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct GroupName {
     pub stream: String,
     pub consumer: Option<String>,
@@ -30,7 +28,6 @@ pub struct GroupName {
 
 /// A replica, and the Raft group as its server sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ReplicaReport {
     pub group: GroupName,
     pub node: String,
@@ -46,12 +43,32 @@ pub struct ReplicaReport {
 
 /// Why a group is not complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Shortfall {
     MissingOn(String),
     NoLeader,
     LagsOn(String),
     Moving,
+}
+
+/// A member of a group that does not follow the leader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Disagreement<'a> {
+    /// The report of the leader.
+    pub leader: &'a ReplicaReport,
+    /// The report of the member.
+    pub member: &'a ReplicaReport,
+}
+
+impl fmt::Display for Disagreement<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (leader, member) = (&self.leader.node, &self.member.node);
+        write!(f, "its members disagree: {leader} leads it, but {member} ")?;
+        match &self.member.leader {
+            Some(other) if other == member => f.write_str("leads it too"),
+            Some(other) => write!(f, "follows {other}"),
+            None => f.write_str("has no leader"),
+        }
+    }
 }
 
 impl fmt::Display for GroupName {
@@ -115,6 +132,39 @@ impl ClusterState {
         shortfalls
     }
 
+    /// Returns the first disagreement in each group. A server that is no member can keep an old copy, and does not count.
+    pub fn disagreements(&self) -> Vec<Disagreement<'_>> {
+        let groups = self
+            .groups()
+            .into_values()
+            .filter(|_| self.has_meta_quorum());
+        groups
+            .filter_map(|replicas| self.disagreement_of(&replicas))
+            .collect()
+    }
+
+    fn disagreement_of<'a>(&self, replicas: &[&'a ReplicaReport]) -> Option<Disagreement<'a>> {
+        let mut leaders = replicas
+            .iter()
+            .copied()
+            .filter(|replica| replica.leads() && self.has_quorum(&replica.members));
+        leaders.find_map(|leader| {
+            let member = replicas.iter().copied().find(|replica| {
+                leader.members.contains(&replica.node) && replica.leader != leader.leader
+            })?;
+            Some(Disagreement { leader, member })
+        })
+    }
+
+    /// Whether the servers still change the members of a stream, and can finish that because all members run.
+    pub fn is_moving(&self, stream: &str) -> bool {
+        let mut replicas: Vec<_> = self.replicas.iter().collect();
+        replicas
+            .retain(|replica| replica.group.stream == stream && replica.group.consumer.is_none());
+        members_of(&replicas).is_subset(&self.servers)
+            && witnesses(&replicas).any(|replica| replica.is_moving)
+    }
+
     fn shortfall_of(
         &self,
         replicas: &[&ReplicaReport],
@@ -172,13 +222,17 @@ impl ClusterState {
     }
 }
 
-/// A follower can have an outdated list, so that of a leader takes precedence.
-fn members_of(replicas: &[&ReplicaReport]) -> BTreeSet<String> {
+/// A follower can have an outdated report, so that of a leader takes precedence.
+fn witnesses<'a>(replicas: &[&'a ReplicaReport]) -> impl Iterator<Item = &'a ReplicaReport> {
     let has_leader = replicas.iter().any(|replica| replica.leads());
-    let witnesses = replicas
+    replicas
         .iter()
-        .filter(|replica| replica.leads() || !has_leader);
-    witnesses
+        .copied()
+        .filter(move |replica| replica.leads() || !has_leader)
+}
+
+fn members_of(replicas: &[&ReplicaReport]) -> BTreeSet<String> {
+    witnesses(replicas)
         .flat_map(|replica| replica.members.clone())
         .collect()
 }
@@ -202,6 +256,44 @@ mod tests {
             is_moving: false,
         };
         holders.chars().map(report).collect()
+    }
+
+    fn state_of(running: &str, replicas: Vec<ReplicaReport>) -> ClusterState {
+        ClusterState {
+            peers: running.len(),
+            servers: running.chars().map(String::from).collect(),
+            replicas,
+            ..ClusterState::default()
+        }
+    }
+
+    #[test]
+    fn a_member_that_leads_a_group_of_its_own_disagrees() {
+        let describe = |members: &str| {
+            let reports = [
+                replicas(Some("C"), members, "ab"),
+                replicas(Some("C"), "c", "c"),
+            ];
+            let state = state_of("abc", reports.concat());
+            state
+                .disagreements()
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            describe("abc"),
+            ["its members disagree: a leads it, but c leads it too"]
+        );
+        assert_eq!(describe("ab"), [""; 0]);
+    }
+
+    #[test]
+    fn a_stream_is_moving_although_its_new_members_have_no_replica_yet() {
+        let mut reports = replicas(None, "abcd", "abc");
+        reports[0].is_moving = true;
+        assert!(state_of("abcd", reports.clone()).is_moving("S"));
+        assert!(!state_of("abc", reports).is_moving("S"));
     }
 
     #[test]

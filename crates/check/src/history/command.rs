@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 /// A command that has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CommandRecord {
     /// The command on one line.
     pub command: String,
@@ -26,7 +25,6 @@ pub struct CommandRecord {
 /// What the drill noticed while a command ran. The likeliest reasons for a failure come first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Clue {
     /// It logged in as a user that production does not have.
     UnknownUser {
@@ -57,6 +55,8 @@ pub enum Clue {
     DrillUser,
     /// Its login was replaced by the drill's user, because the users of production are unknown.
     ReplacedLogin,
+    /// Likewise, although the drill has other users of production.
+    UnlistedLogin,
     /// Likewise, although the JWT of the login has permissions.
     UnknownCredentials {
         name: String,
@@ -85,7 +85,6 @@ pub enum Clue {
 /// Why servers refuse a user that they know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Bar {
     Expired,
     ConnectionType,
@@ -94,10 +93,11 @@ pub enum Bar {
 /// What a confined command could not reach, as far as its output shows.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Barrier {
     Path(String),
     Address(String),
+    /// The file to which it could not create a hard link.
+    Link(String),
     /// A process that the command has not started.
     Process,
     Unknown,
@@ -130,6 +130,9 @@ impl Barrier {
             Self::Address(address) => format!(
                 "the drill kept it from connecting to {address}; let it use $NATS_URL, or if a drill may reach that port on any host, set `{setting}`"
             ),
+            Self::Link(path) => format!(
+                "the confinement of the drill kept it from creating a hard link to {path}; let it copy the file, or only if a drill may overwrite and delete all that is there, set `{setting}`"
+            ),
             Self::Process => String::from(
                 "the drill kept it from signalling other processes; use steps such as `stop` and `stop_app` instead",
             ),
@@ -143,7 +146,6 @@ impl Barrier {
 /// A permission that a server has refused, with its subject.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Denial {
     Subscribe(String),
     Publish(String),

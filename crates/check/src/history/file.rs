@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::Error as _;
 
@@ -18,10 +18,10 @@ use super::timed_event::TimedEvent;
 use super::wire::Input;
 use crate::compat::history::parse_event;
 use crate::format::check_format_up_to;
-use lifeboat_archive::files;
+use lifeboat_archive::internal::files;
 
 /// The newest format of histories. `docs/reference/formats.md` says what each one has added.
-const FORMAT: u64 = 6;
+const FORMAT: u64 = 7;
 /// Frequent events are written in batches of this size.
 const BUFFER_BYTES: usize = 256 << 10;
 /// After this many lines, the events of messages are packed.
@@ -173,7 +173,7 @@ impl HistoryWriter {
     /// Records an event. Write errors are returned by [`Self::flush`], because an incomplete history must not be
     /// checked.
     pub fn record(&self, event: Event) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         // The time is taken under the lock, so that lines are in the order of their times.
         let at_us = self.now_us();
         if let Err(error) = inner.write(TimedEvent { at_us, event }) {
@@ -182,7 +182,6 @@ impl HistoryWriter {
     }
 
     /// The time that an event would get now.
-    #[doc(hidden)]
     pub fn now_us(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
@@ -192,7 +191,7 @@ impl HistoryWriter {
     /// # Errors
     /// [`HistoryError::Io`] if this or an earlier write failed.
     pub fn flush(&self) -> Result<(), HistoryError> {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let flushed = inner.write_pack().and_then(|()| inner.file.flush());
         inner
             .failed
@@ -203,11 +202,6 @@ impl HistoryWriter {
                 path: self.path.clone(),
                 source,
             })
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // A panic while the lock is held can leave a partial line, but it aborts the drill too.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -364,9 +358,9 @@ mod tests {
         }
         let path = directory.path().join("history.jsonl");
         let history = HistoryWriter::create(&path).unwrap();
-        history.lock().plain_lines = 1;
+        history.inner.lock().plain_lines = 1;
         for event in events.clone() {
-            history.lock().write(event).unwrap();
+            history.inner.lock().write(event).unwrap();
         }
         (path, events)
     }

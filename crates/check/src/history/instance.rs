@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// The start or the end of one process group of an application. The first one has the number 1.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct InstanceEvent {
     pub instance: u32,
     pub change: InstanceChange,
@@ -12,7 +11,6 @@ pub struct InstanceEvent {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum InstanceChange {
     /// It starts beside another instance, or in its place.
     Started,
@@ -26,7 +24,6 @@ pub enum InstanceChange {
 
 /// A call to a dependency that a fault has hit. A call is a request together with its response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct DependencyCall {
     pub instance: u32,
     pub dependency: String,
@@ -35,7 +32,6 @@ pub struct DependencyCall {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum CallFate {
     RequestWithheld,
     ResponseWithheld,

@@ -38,15 +38,13 @@ pub use observation::{
 };
 pub use outcome::{AckOutcome, PubAck, PublishOutcome, StepResult};
 pub use outside::OutsideOperation;
-#[doc(hidden)]
 pub use outside::{Inventory, OBSERVED};
 pub(crate) use packed::number_of;
 pub use service::DeliveryGuarantee;
 pub use timed_event::TimedEvent;
-#[doc(hidden)]
 pub use {
     app::{AppReset, NO_RESPONDERS},
-    cluster::{ClusterState, GroupName, ReplicaReport, Shortfall},
+    cluster::{ClusterState, Disagreement, GroupName, ReplicaReport, Shortfall},
     command::{Bar, Barrier, Clue, CommandRecord, Denial},
     instance::{CallFate, DependencyCall, InstanceChange, InstanceEvent},
     service::{DRIVER, FaultKind, PullState, SENDER, ServiceFact},

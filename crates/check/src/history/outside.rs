@@ -38,50 +38,37 @@ pub enum OutsideOperation {
         ended_us: u64,
     },
     /// A later command began another backup of the stream, which only the servers announced.
-    #[doc(hidden)]
     OtherBackup,
     /// What the stream had after the program had run or changed it.
-    #[doc(hidden)]
     Left(Inventory),
     /// A command has ended, and the stream did not respond to the request for an inventory.
-    #[doc(hidden)]
     Unlisted,
     /// The servers announced nothing of the last restore, so its command can only have replaced files.
-    #[doc(hidden)]
     Unannounced,
     /// The command of the last restore had no store, and the servers announced no change of any stream.
-    #[doc(hidden)]
     Untouched,
     /// Likewise, but servers were stopped or started, so it can have replaced their files.
-    #[doc(hidden)]
     Restarted,
     /// The command of the last restore has changed other streams, and not this one.
-    #[doc(hidden)]
     Omitted,
     /// What a declared stream was like after a restore, before a step that another restore follows.
-    #[doc(hidden)]
     Recovered {
         /// How it and its consumers differed from the intended ones.
         differences: Vec<String>,
         consumers: BTreeMap<String, ConsumerState>,
     },
     /// The servers did not find the stream before a command with a restore, or a release has lost the files of all of them.
-    #[doc(hidden)]
     Gone,
     /// The servers announced that they have loaded a backup of the stream, or the drill could not hear them.
-    #[doc(hidden)]
     Uploaded,
     /// While a command ran, a client purged or deleted messages.
-    #[doc(hidden)]
     Removal,
     /// What the stream had between two steps of a lab. Not set if the servers did not find it.
-    #[doc(hidden)]
     Held(Option<Inventory>),
 }
 
 /// The messages of a stream at one instant, as its leader reported them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Inventory {
     /// The instant is between this time and that of the event.
     pub requested_us: u64,
@@ -112,7 +99,6 @@ impl Inventory {
     }
 }
 
-#[doc(hidden)]
 impl OutsideOperation {
     pub fn backup(backup: &str, began_us: u64, last_sequence: Option<u64>) -> Self {
         Self::Backup {

@@ -6,13 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::app::AppConsumer;
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// The application with which the step `send` publishes. The name of an `[[app]]` can't have a space.
-#[doc(hidden)]
 pub const SENDER: &str = "order sender";
 /// The application at whose address the command of the step `drive` can publish.
-#[doc(hidden)]
 pub const DRIVER: &str = "order command";
 
 /// How often a service has to store and process each message that it sends.
@@ -30,7 +28,6 @@ pub enum DeliveryGuarantee {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum ServiceFact {
     Expected(DeliveryGuarantee),
     /// The drill may pass without any message.
@@ -81,7 +78,6 @@ pub enum ServiceFact {
 /// The standard faults that checkers distinguish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum FaultKind {
     Backlog,
     DeletedConsumer,
@@ -90,7 +86,6 @@ pub enum FaultKind {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum PullState {
     /// The worker has connected again since then.
     BeforeReconnect,

@@ -1,23 +1,18 @@
 //! The numbers and texts of packed events.
 
-/// Appends a number in groups of seven bits, the lowest first (LEB128).
-pub(super) fn put_number(out: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        out.push(number.to_le_bytes()[0] | 0x80);
-        number >>= 7;
-    }
-    out.push(number.to_le_bytes()[0]);
+use integer_encoding::VarInt;
+
+/// Appends a number in groups of seven bits (LEB128). A signed number has its sign in the lowest bit (zigzag).
+pub(super) fn put_number(out: &mut Vec<u8>, number: impl VarInt) {
+    let mut bytes = [0; 10];
+    let length = number.encode_var(&mut bytes);
+    out.extend_from_slice(&bytes[..length]);
 }
 
-/// Appends the difference to the previous value, with its sign in the lowest bit (zigzag).
+/// Appends the difference to the previous value.
 pub(super) fn put_difference(out: &mut Vec<u8>, previous: &mut u64, value: u64) {
-    let difference = value
-        .wrapping_sub(std::mem::replace(previous, value))
-        .cast_signed();
-    put_number(
-        out,
-        ((difference << 1) ^ (difference >> 63)).cast_unsigned(),
-    );
+    put_number(out, value.wrapping_sub(*previous).cast_signed());
+    *previous = value;
 }
 
 pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
@@ -30,21 +25,18 @@ pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
 impl<'a> Input<'a> {
     pub(super) fn number(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in (0..u64::BITS).step_by(7) {
-            let [byte] = self.array()?;
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(number);
-            }
-        }
-        None
+        self.varint()
     }
 
     pub(super) fn difference(&mut self, previous: &mut u64) -> Option<u64> {
-        let zigzag = self.number()?;
-        *previous = previous.wrapping_add((zigzag >> 1) ^ (zigzag & 1).wrapping_neg());
+        *previous = previous.wrapping_add_signed(self.varint()?);
         Some(*previous)
+    }
+
+    fn varint<T: VarInt>(&mut self) -> Option<T> {
+        let (number, length) = T::decode_var(self.0)?;
+        self.0 = &self.0[length..];
+        Some(number)
     }
 
     pub(super) fn text(&mut self) -> Option<&'a str> {
@@ -58,5 +50,33 @@ impl<'a> Input<'a> {
 
     pub(super) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
         self.0.split_off(..N)?.try_into().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_have_the_bytes_of_stored_histories() {
+        let mut out = Vec::new();
+        put_number(&mut out, 300_u64);
+        put_difference(&mut out, &mut 5, 3);
+        let mut previous = u64::MAX;
+        put_difference(&mut out, &mut previous, 1);
+        assert_eq!(out, [0xac, 0x02, 3, 4]);
+
+        let mut input = Input(&out);
+        assert_eq!(input.number(), Some(300));
+        assert_eq!(input.difference(&mut 5), Some(3));
+        previous = u64::MAX;
+        assert_eq!(input.difference(&mut previous), Some(1));
+    }
+
+    #[test]
+    fn truncated_and_overlong_numbers_are_rejected() {
+        for bytes in [&[][..], &[0x80], &[0xff; 11]] {
+            assert_eq!(Input(bytes).number(), None);
+        }
     }
 }

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::routing::matches;
-use lifeboat_archive::model::filter_subjects;
+use lifeboat_archive::internal::model::filter_subjects;
 
 /// A drill does not wait for redeliveries that take longer.
 const LONGEST_REDELIVERY: Duration = Duration::from_secs(40);
@@ -15,7 +15,6 @@ const LONGEST_REDELIVERY: Duration = Duration::from_secs(40);
 const DEFAULT_ACK_WAIT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Copy)]
-#[doc(hidden)]
 pub struct ConsumerRules<'a>(pub &'a Map<String, Value>);
 
 impl<'a> ConsumerRules<'a> {
@@ -68,7 +67,7 @@ impl<'a> ConsumerRules<'a> {
         self.text("ack_policy").unwrap_or("none")
     }
 
-    pub fn has_payloads(self) -> bool {
+    pub(crate) fn has_payloads(self) -> bool {
         self.0.get("headers_only") != Some(&Value::Bool(true))
     }
 

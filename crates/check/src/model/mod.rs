@@ -16,7 +16,6 @@ pub use stream_source::StreamSource;
 pub use test_result::{ExpectedResult, TestResult};
 
 pub(crate) use rejection::is_conflict;
-#[doc(hidden)]
 pub use {
     consumer_rules::ConsumerRules,
     rejection::is_stream_full,

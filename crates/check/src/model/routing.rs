@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::stream_id::StreamId;
-use lifeboat_archive::model::{SubjectPattern, upstream_configs};
+use lifeboat_archive::internal::model::{SubjectPattern, upstream_configs};
 
 /// Whether a subject matches a pattern.
 pub fn matches(pattern: &str, subject: &str) -> bool {
@@ -49,7 +49,6 @@ enum Token {
 
 /// A subject transform. Without a destination, it is only a filter.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Transform {
     source: String,
     destination: Vec<Token>,
@@ -169,7 +168,6 @@ fn fnv1a(key: &str) -> u32 {
 
 /// The filters and transforms of a stream. The default has none.
 #[derive(Debug, Clone, Default)]
-#[doc(hidden)]
 pub struct Routing {
     own: Option<Transform>,
     /// The upstreams in the same account, with their filters. A stream can source an upstream several times.

@@ -68,20 +68,17 @@ impl ExpectedResult {
     }
 
     /// The same known failure on a newer version than was measured, which may have fixed it.
-    #[doc(hidden)]
     pub fn last_measured_on(mut self, version: &Version) -> Self {
         self.sometimes = true;
         self.with_remark(LAST_MEASURED, &version.to_string())
     }
 
     /// Whether the server is newer than the last one on which the known failure was measured.
-    #[doc(hidden)]
     pub fn is_unmeasured(&self) -> bool {
         self.parts().is_some_and(|parts| parts.is_unmeasured)
     }
 
     /// The expectation of a run that the known failure does not excuse.
-    #[doc(hidden)]
     pub fn not_excused(mut self, reason: &str) -> Self {
         (self.result, self.sometimes) = (TestResult::Pass, false);
         self.with_remark(NOT_EXCUSED, reason)
@@ -94,7 +91,6 @@ impl ExpectedResult {
     }
 
     /// The cause of the known failure, without the bounds that a run broke.
-    #[doc(hidden)]
     pub fn cause(&self) -> Option<&str> {
         Some(self.parts()?.cause)
     }
@@ -104,7 +100,6 @@ impl ExpectedResult {
     }
 
     /// Explains why the known failure does not excuse findings: they are of other kinds, or they broke its bounds.
-    #[doc(hidden)]
     pub fn objection(&self, failed_by: &[FindingKind]) -> Option<String> {
         let bounds = self.parts()?.broken_bounds;
         let is_new =
@@ -123,7 +118,6 @@ impl ExpectedResult {
 
 impl FindingKind {
     /// Whether acknowledged messages are missing on all replicas.
-    #[doc(hidden)]
     pub fn is_loss(self) -> bool {
         matches!(
             self,

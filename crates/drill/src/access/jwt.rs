@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use lifeboat_archive::files::read_settings;
-use lifeboat_archive::model::decode_text;
-use lifeboat_engine::jetstream::Jwt;
+use lifeboat_archive::internal::files::read_settings;
+use lifeboat_archive::internal::model::decode_text;
+use lifeboat_engine::internal::jetstream::Jwt;
 use serde_json::{Map, Value, json};
 
 use super::config::bar_of_types;
@@ -14,7 +14,8 @@ use crate::history::Bar;
 pub fn read_jwt(path: &Path) -> Result<Jwt, String> {
     let content =
         read_settings(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    let text = decode_text(&content).unwrap_or_default();
+    let text = decode_text(&content)
+        .map_err(|reason| format!("cannot read {}: {reason}", path.display()))?;
     text.split_whitespace().find_map(Jwt::of_user).ok_or_else(|| {
         format!("{} has no JWT of a user; expected a credentials file, as `nsc generate creds` writes it", path.display())
     })
@@ -46,4 +47,17 @@ pub(crate) fn permissions_of(jwt: &Jwt) -> Option<Value> {
         permissions.insert(String::from("allow_responses"), responses);
     }
     (!permissions.is_empty()).then_some(Value::Object(permissions))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_encoding_is_named_as_the_reason() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b"caf\xe9").unwrap();
+        let error = read_jwt(file.path()).err().unwrap();
+        assert!(error.ends_with("save the file as UTF-8"), "{error}");
+    }
 }

@@ -6,21 +6,25 @@ mod certificates;
 mod config;
 mod jwt;
 mod scripts;
+mod secrets;
 
 use std::path::Path;
 
-use lifeboat_archive::model::did_you_mean;
-use lifeboat_engine::jetstream::Jwt;
-use lifeboat_harness::observed::ExtraUser;
+use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_harness::internal::ExtraUser;
 use lifeboat_harness::{ConfigError, Credentials};
 
 use crate::history::Bar;
 pub(crate) use certificates::Certificates;
-pub use config::{Account, TlsRules, account_of_login};
+pub(crate) use config::TlsRules;
+pub use config::{Account, account_of_login};
 use config::{ConfiguredAccess, ConfiguredUser};
 pub use jwt::read_jwt;
 pub(crate) use jwt::{bar_of, permissions_of};
 pub use scripts::{MAX_SCRIPTS, Scripts};
+pub(crate) use secrets::{Secrets, insert_secrets};
+pub use secrets::{mask_secrets, remove_secrets};
 
 /// The users and the TLS of production.
 #[derive(Debug, Clone, Default)]

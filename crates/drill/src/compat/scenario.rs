@@ -7,8 +7,8 @@ use toml::de::{DeArray, DeTable, DeValue, Deserializer};
 use toml::{Spanned, Table};
 
 use super::toml_editor::{Editor, for_each_table, text_of};
-use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current, current_guarantee, old};
-use lifeboat_check::compat::keys::{Key, for_each_object};
+use super::words::{FINDINGS, GUARANTEE_KEY, RESULTS, current, current_guarantee};
+use lifeboat_check::compat::keys::Key;
 use lifeboat_check::format::{self, NewerFormat};
 
 const fn step(old: &'static str, new: &'static str) -> Key {
@@ -109,27 +109,6 @@ impl<'a> Upgrade<'a> {
         }
     }
 }
-
-/// Returns a scenario as release 1b3dcf3 would have parsed it, to compute the digest that its runs had then.
-pub(crate) fn in_old_words(scenario: &Table) -> Option<Table> {
-    let mut document = serde_json::to_value(scenario).ok()?;
-    let (at, key, value) = NO_MEMORY_LIMIT;
-    for_each_object(&mut document, at, &mut |step| {
-        step.entry(key).or_insert(value.into());
-    });
-    for key in KEYS.iter().rev() {
-        for_each_object(&mut document, key.at, &mut |table| {
-            if let Some(value) = table.shift_remove(key.new) {
-                let word = value.as_str().map(|word| old(key.values, word).into());
-                table.insert(key.old.to_owned(), word.unwrap_or(value));
-            }
-        });
-    }
-    Table::try_from(document).ok()
-}
-
-/// The old name of the key `guarantee`, which is no part of a digest.
-pub(crate) const OLD_GUARANTEE_KEY: &str = GUARANTEE_KEY.0;
 
 fn number_of(value: &DeValue<'_>) -> Option<u64> {
     let number = value.as_integer()?;

@@ -43,19 +43,10 @@ const FILES: Pairs = &[
     ("rehearsal.json", "restore-test.json"),
 ];
 
-/// The old name of the JUnit property `artifacts`.
-pub const OLD_ARTIFACTS_PROPERTY: &str = "evidence";
-
 /// Returns the current name for an old one. Other names stay.
 pub(super) fn current(pairs: Pairs, name: &str) -> &str {
     let pair = pairs.iter().find(|(old, _)| *old == name);
     pair.map_or(name, |(_, new)| new)
-}
-
-/// Returns the old name for a current one. Other names stay.
-pub fn old(pairs: Pairs, name: &str) -> &str {
-    let pair = pairs.iter().find(|(_, new)| *new == name);
-    pair.map_or(name, |(old, _)| old)
 }
 
 fn moved(drill: &str) -> Pairs {
@@ -67,13 +58,9 @@ pub fn current_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
     current(GUARANTEES, current(moved(drill), guarantee))
 }
 
-/// Returns the name that release 1b3dcf3 had for the guarantee of a drill.
-pub fn old_guarantee<'a>(drill: &str, guarantee: &'a str) -> &'a str {
-    old(GUARANTEES, old(moved(drill), guarantee))
-}
-
 /// Returns the name under which a directory of artifacts has a file, if it has it.
 pub fn stored_name<'a>(directory: &std::path::Path, file: &'a str) -> Option<&'a str> {
-    let mut names = [file, old(FILES, file)].into_iter();
+    let old = FILES.iter().find(|(_, new)| *new == file);
+    let mut names = std::iter::once(file).chain(old.map(|(old, _)| *old));
     names.find(|name| directory.join(name).is_file())
 }

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
+use serde_json::{Map, Value};
 
 use crate::environment::{DrillContext, leader_state};
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::RetentionPolicy;
+use lifeboat_archive::internal::model::RetentionPolicy;
 
 /// How long a replica may keep messages that all consumers have acknowledged. Servers remove those that they missed every
 /// 120 to 150 seconds (`defaultCheckInterestStateT` in their `stream.go`).
@@ -16,11 +17,15 @@ pub(super) const CLEANUP_PATIENCE: Duration = Duration::from_secs(160);
 /// How long a mirror or source may take to acknowledge the messages that it has copied.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(10);
 
+type Config = Map<String, Value>;
+
 /// The last acknowledgements would otherwise reach only some replicas while the servers stop. If messages stay, the checkers
 /// decide whether a consumer still needs them.
 pub(super) async fn wait_until_consumed(context: &DrillContext<'_>, stream: &StreamSpec) {
-    let has_other_readers = stream.all_consumers().count() > stream.consumers.len();
-    if has_other_readers && stream.retention.policy == RetentionPolicy::Interest {
+    let keeps_everything = |(_, config): &(String, Config)| !ConsumerRules(config).is_filtered();
+    if stream.retention.policy == RetentionPolicy::Interest
+        && other_readers(context, stream).iter().any(keeps_everything)
+    {
         return;
     }
     let is_clean = async || match find_leftover(context, stream).await {
@@ -43,6 +48,29 @@ pub(super) async fn wait_until_consumed(context: &DrillContext<'_>, stream: &Str
     context.record(Event::Account { fact });
 }
 
+/// Returns the consumers that exist and that the workload does not read, each with its configuration.
+fn other_readers(context: &DrillContext<'_>, stream: &StreamSpec) -> Vec<(String, Config)> {
+    let mut consumers = context.intent.lock().existing_consumers(stream);
+    consumers.retain(|(name, _)| !stream.consumers.contains(name));
+    consumers
+}
+
+/// Returns how many messages those consumers can need at most.
+async fn count_backlogs(context: &DrillContext<'_>, stream: &StreamSpec) -> Result<u64, String> {
+    let mut backlogs = 0_u64;
+    for (name, _) in other_readers(context, stream) {
+        let connection = context.connection_to(&stream.name).await;
+        let connection = connection.map_err(|error| error.reason().to_owned())?;
+        // Nothing shows what a lost consumer needs.
+        let info = connection.consumer(&stream.name, &name).info().await;
+        let backlog = info.map_or(u64::MAX, |info| {
+            info.num_pending.saturating_add(info.num_ack_pending)
+        });
+        backlogs = backlogs.saturating_add(backlog);
+    }
+    Ok(backlogs)
+}
+
 /// Describes what the stream should have removed. A work queue keeps the messages that no worker selects.
 async fn find_leftover(
     context: &DrillContext<'_>,
@@ -51,8 +79,12 @@ async fn find_leftover(
     let messages = leader_state(context.cluster(), &stream.name)
         .await?
         .messages;
-    if messages == 0 || stream.retention.policy == RetentionPolicy::Interest {
-        return Ok((messages > 0).then(|| format!("{messages} messages")));
+    if messages == 0 {
+        return Ok(None);
+    }
+    if stream.retention.policy == RetentionPolicy::Interest {
+        let unneeded = messages.saturating_sub(count_backlogs(context, stream).await?);
+        return Ok((unneeded > 0).then(|| format!("{unneeded} messages")));
     }
     let connection = context.connection_to(&stream.name).await;
     let connection = connection.map_err(|error| error.reason().to_owned())?;

@@ -56,12 +56,18 @@ pub(super) async fn read_cluster(
         Some(state) => state,
         None => read_cluster_state(context.cluster()).await,
     };
+    if !allows_unhealthy && !state.disagreements().is_empty() {
+        record(context, AccountFact::AgreementTimedOut);
+    }
     record(context, AccountFact::FinalCluster(Box::new(state)));
 }
 
 fn is_sound(state: &ClusterState) -> bool {
     let is_healthy = state.unhealthy.is_empty() || !state.has_every_quorum();
-    is_healthy && state.silent.is_empty() && state.missing_replicas().is_empty()
+    is_healthy
+        && state.silent.is_empty()
+        && state.missing_replicas().is_empty()
+        && state.disagreements().is_empty()
 }
 
 pub(super) async fn save_monitoring(context: &DrillContext<'_>) {

@@ -7,13 +7,14 @@ use crate::environment::ConsumerReader;
 use crate::history::{ConsumerState, IntendedConsumer};
 use crate::model::ConsumerRules;
 use crate::probe::{OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// `message` is the probe message, with the subject under which the stream has stored it.
 pub(super) async fn probe_consumer(
     connection: &Connection,
     stream: &str,
-    (intended, state): (&IntendedConsumer, &ConsumerState),
+    intended: &IntendedConsumer,
+    state: &ConsumerState,
     message: Option<(&ProbeMessage, &str)>,
 ) -> Result<(), ProbeError> {
     let rules = ConsumerRules(&state.config);

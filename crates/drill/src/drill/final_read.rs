@@ -12,9 +12,9 @@ use crate::environment::{
     DrillContext, have_same_end, holders, is_complete, is_on_no_server, newest_in_first_cluster,
     replicas_equal, running_members,
 };
-use crate::history::Event;
+use crate::history::{AccountFact, Event};
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::RetentionPolicy;
+use lifeboat_archive::internal::model::RetentionPolicy;
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.
@@ -129,9 +129,12 @@ async fn wait_until_equal(
         Probe::Ready(()) => replicas_equal(context.cluster(), name).await,
         pending @ Probe::Pending(_) => pending,
     };
-    let is_consumed = stream.retention.policy != RetentionPolicy::Limits
-        && !stream.consumers.is_empty()
-        && !context.intent.lock().has_failed_step();
+    let removes_messages = match stream.retention.policy {
+        RetentionPolicy::Limits => false,
+        RetentionPolicy::WorkQueue => !stream.consumers.is_empty(),
+        RetentionPolicy::Interest => stream.all_consumers().next().is_some(),
+    };
+    let is_consumed = removes_messages && !context.intent.lock().has_failed_step();
     if is_consumed {
         wait_until_consumed(context, stream).await;
     }
@@ -194,7 +197,25 @@ pub(super) async fn record_bounds(context: &DrillContext<'_>, stream: &str) {
             last_sequence: info.state.last_seq,
             bytes: Some(info.state.bytes),
         });
+        if let Some(at) = info
+            .created
+            .filter(|_| must_keep_creation_time(context, stream))
+        {
+            let stream = stream.to_owned();
+            let fact = AccountFact::CreationTime { stream, at };
+            context.record(Event::Account { fact });
+        }
     }
+}
+
+/// A cluster takes the time from its meta group, which gives old files a new time when it is rebuilt. So only updates are
+/// checked there. The clocks of pods differ.
+fn must_keep_creation_time(context: &DrillContext<'_>, stream: &str) -> bool {
+    let is_standalone = context.cluster().nodes().len() == 1;
+    let intent = context.intent.lock();
+    intent.is_original(stream)
+        && (is_standalone || intent.was_changed(stream))
+        && !context.setup.is_on_kubernetes()
 }
 
 /// Records the newest message of a stream in the first cluster, if that runs again after a failover.

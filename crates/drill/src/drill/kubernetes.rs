@@ -20,7 +20,6 @@ use crate::scenario::{Scenario, Source};
 use crate::summary::KUBERNETES;
 
 /// Returns the chart that a scenario installs, and then those of its upgrades.
-#[doc(hidden)]
 pub fn release_charts(scenario: &Scenario) -> Vec<Chart> {
     charts_of(&scenario.setup, &scenario.effects.charts)
 }
@@ -48,7 +47,8 @@ pub fn check_release<'a>(
 pub fn run_on_kubernetes<'a>(
     source: &'a Source,
     context: &'a KubeContext,
-    (artifacts_root, seed): (&'a Path, Option<u64>),
+    artifacts_root: &'a Path,
+    seed: Option<u64>,
     listener: Arc<dyn ProgressListener>,
 ) -> LocalBoxFuture<'a, Result<Run, DrillError>> {
     let site = Site {
@@ -65,7 +65,7 @@ pub fn run_on_kubernetes<'a>(
             .as_ref()
             .ok_or("the scenario has no [kubernetes] table")?;
         stage.listener.stage("creating a namespace");
-        let release = Release::prepare(context, (spec, &setup.directory), stage.artifacts.root());
+        let release = Release::prepare(context, spec, &setup.directory, stage.artifacts.root());
         let release = Rc::new(Box::pin(release).await?);
         stage.listener.stage(&format!(
             "installing the release in namespace {}",
@@ -103,12 +103,7 @@ pub fn run_on_kubernetes<'a>(
         }
         outcome
     };
-    Box::pin(run_and_check(
-        source,
-        site,
-        (listener, OnHang::End),
-        execute,
-    ))
+    Box::pin(run_and_check(source, site, listener, OnHang::End, execute))
 }
 
 async fn run_steps(stage: &Stage<'_>, clusters: &Clusters) -> Result<(), String> {

@@ -21,7 +21,7 @@ use crate::environment::{DrillContext, DrillSettings, Guests, ProgressListener, 
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
 use crate::spec::{AppSpec, Diagnostic, NodeSelector, StreamSpec};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// The steps after which nothing shows what a stream had.
 const REMOVING_STEPS: [&str; 3] = ["purge", "delete_messages", "delete_stream"];
@@ -304,6 +304,7 @@ impl<'c, 'a> Lab<'c, 'a> {
         // The next status request has to show the effect.
         let (seen, ()) = tokio::join!(self.context.poll(), self.context.record_witnesses());
         self.placement.observe(&seen);
+        self.context.outside.lock().end_backups();
         self.idle_since = Instant::now();
         let access = LabAccess::of(self.context, self.guests.as_deref()).await;
         let access = access.inspect_err(|reason| self.context.note(reason.clone()));

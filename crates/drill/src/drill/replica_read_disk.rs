@@ -15,8 +15,8 @@ use super::final_read::SettledStream;
 use crate::environment::{DrillContext, store_keys};
 use crate::history::Event;
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::{Digest, Fingerprint};
-use lifeboat_archive::{Archive, Level, Scan, StoreKeys};
+use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_archive::internal::{Archive, Level, Scan, StoreKeys};
 
 /// Reads the replicas, without the probe messages, whose payloads have the digests in `probes`.
 pub(super) async fn read_replicas(
@@ -70,7 +70,7 @@ async fn search_disks(context: &DrillContext<'_>, stream: &str) {
             let target = context.artifacts.store(stream, name);
             match context
                 .clusters
-                .take_replica((cluster, name), stream, &target)
+                .take_replica(cluster, name, stream, &target)
                 .await
             {
                 Ok(false) => {}
@@ -103,7 +103,7 @@ async fn read_replica(
     let target = context.artifacts.store(&stream, node);
     let taken = context
         .clusters
-        .take_replica((cluster, node), &stream, &target);
+        .take_replica(cluster, node, &stream, &target);
     if !taken.await? {
         return Ok(None);
     }

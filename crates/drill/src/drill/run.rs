@@ -19,7 +19,7 @@ use super::script::{Script, Steps};
 use super::stage::{OnHang, Stage};
 use super::step_sequence::SkipRule;
 use super::task_scope::TaskScope;
-use crate::checker::{Checked, Rules, Run, RunRecord, check_file};
+use crate::checker::{CheckOutput, Rules, Run, check_file};
 use crate::environment::{
     Artifacts, ArtifactsError, DrillSettings, NEEDS_KUBERNETES, ProgressListener,
 };
@@ -117,7 +117,7 @@ pub(super) fn run<'a>(
     let execute = async |stage: &Stage<'_>, recorded: &mut Option<Source>| {
         stage.run_locally(settings, script, recorded).await
     };
-    Box::pin(run_and_check(source, site, (listener, on_hang), execute))
+    Box::pin(run_and_check(source, site, listener, on_hang, execute))
 }
 
 /// Stands for the server of a release of which no pod has run.
@@ -134,7 +134,8 @@ pub(super) fn unknown_server() -> ServerBinary {
 pub(super) async fn run_and_check(
     source: &Source,
     site: Site<'_>,
-    (listener, on_hang): (Arc<dyn ProgressListener>, OnHang),
+    listener: Arc<dyn ProgressListener>,
+    on_hang: OnHang,
     execute: impl AsyncFnOnce(&Stage<'_>, &mut Option<Source>) -> Result<(), String>,
 ) -> Result<Run, DrillError> {
     let started = Instant::now();
@@ -183,9 +184,9 @@ pub(super) async fn run_and_check(
     let source = recorded.as_ref().unwrap_or(source);
     let scenario = &source.scenario;
     listener.stage("checking the history");
-    let (report, details) = check_history(rules(scenario), artifacts.history()).await?;
-    let expected = scenario.expected_result(&server.version, &report);
-    let record = RunRecord {
+    let checked = check_history(rules(scenario), artifacts.history()).await?;
+    let expected = scenario.expected_result(&server.version, &checked.report);
+    let run = Run {
         scenario: scenario.name.clone(),
         guarantee: scenario.guarantee.clone(),
         drill_digest: source.drill_digest(),
@@ -194,18 +195,23 @@ pub(super) async fn run_and_check(
         server_sha256: server.sha256.clone(),
         runtime: site.runtime.clone(),
         seed: stage.seed,
-        report,
+        report: checked.report,
         expected,
         elapsed_seconds: started.elapsed().as_secs_f64(),
         artifacts: artifacts.root().to_owned(),
+        recovery: Some(checked.recovery),
+        apps: checked.apps,
+        delivery: checked.delivery,
+        coverage: checked.coverage,
+        cause: checked.cause,
+        servers: checked.servers,
     };
-    let run = Run { record, details };
     artifacts.conclude(&run)?;
     Ok(run)
 }
 
 /// Checks a history in its own thread, so that the timing of parallel drills is not affected.
-async fn check_history(rules: Rules, path: PathBuf) -> Result<Checked, DrillError> {
+async fn check_history(rules: Rules, path: PathBuf) -> Result<CheckOutput, DrillError> {
     let checking = lifeboat_wait::spawn_blocking(move || check_file(&rules, &path));
     match checking.await {
         Ok(checked) => Ok(checked?),

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use toml::{Table, Value};
+use serde_json::{Value, json};
 
 use super::drill::Drill;
 use super::error::{ErrorKind, Result};
@@ -12,6 +12,8 @@ use super::running::RunningDrill;
 use super::stream::Stream;
 use super::values::{duration, number, path};
 use crate::history::{DeliveryGuarantee, LossScope};
+use crate::scenario::Document;
+use crate::spec::notation::{merge, parse_fields};
 
 /// The cluster, the streams and the expectations of a drill.
 ///
@@ -20,7 +22,7 @@ use crate::history::{DeliveryGuarantee, LossScope};
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct DrillBuilder {
-    scenario: Table,
+    scenario: Value,
     /// The texts of [`Self::toml`].
     additions: Vec<String>,
     options: Options,
@@ -30,18 +32,17 @@ pub struct DrillBuilder {
 impl Drill {
     /// Starts to build a drill in code.
     pub fn builder() -> DrillBuilder {
-        let scenario = toml::toml! {
-            guarantee = "embedded"
-            about = "The steps of a Rust test."
-            expect = { lost = "nothing", unchecked = "nothing" }
-        };
-        let builder = DrillBuilder {
-            scenario,
+        DrillBuilder {
+            scenario: json!({
+                "name": name_of_test(),
+                "guarantee": "embedded",
+                "about": "The steps of a Rust test.",
+                "expect": { "lost": "nothing", "unchecked": "nothing" },
+            }),
             additions: Vec::new(),
             options: Options::default(),
             seed: None,
-        };
-        builder.name(&name_of_test())
+        }
     }
 }
 
@@ -57,82 +58,88 @@ fn name_of_test() -> String {
 impl DrillBuilder {
     /// Names the drill and the directory of its artifacts [default: the name of the test].
     pub fn name(self, name: &str) -> Self {
-        self.with(&["name"], name.into())
+        self.with(json!({ "name": name }))
     }
 
     /// Sets the number of nodes, from 1 to 15. They are named `n1`, `n2` and so on.
     pub fn nodes(self, nodes: usize) -> Self {
-        self.with(&["cluster", "nodes"], number(nodes))
+        self.with(json!({ "cluster": { "nodes": number(nodes) } }))
     }
 
     /// Starts a second, empty cluster for [`RunningDrill::fail_over`].
     pub fn recovery_nodes(self, nodes: usize) -> Self {
-        self.with(&["recovery_cluster", "nodes"], number(nodes))
+        self.with(json!({ "recovery_cluster": { "nodes": number(nodes) } }))
     }
 
     /// Uses the limits and timing of this nats-server configuration. Its addresses, paths and logins are replaced.
     pub fn server_config(self, file: impl AsRef<Path>) -> Self {
-        self.with(&["cluster", "config"], path(file.as_ref()))
+        self.with(json!({ "cluster": { "config": path(file.as_ref()) } }))
     }
 
     /// Gives the nodes disks that can lose their power, for [`RunningDrill::power_off`]. They need root on Linux.
     pub fn disk_faults(self) -> Self {
-        self.with(&["cluster", "disk_faults"], true.into())
+        self.with(json!({ "cluster": { "disk_faults": true } }))
     }
 
     /// Adds a stream.
     pub fn stream(self, stream: Stream) -> Self {
-        self.with(&["stream"], vec![stream.into_table()].into())
+        let Stream(fields) = stream;
+        self.with(json!({ "stream": [fields] }))
     }
 
     /// Adds the streams and consumers that a file, a directory or a backup defines.
     pub fn definitions(self, file: impl AsRef<Path>) -> Self {
-        self.with(&["definitions"], vec![path(file.as_ref())].into())
+        self.with(json!({ "definitions": [path(file.as_ref())] }))
     }
 
     /// Sets the messages of the workload per second and stream. With 0, only steps and clients publish.
     pub fn rate(self, messages: u32) -> Self {
-        self.with(&["workload", "rate"], messages.into())
+        self.with(json!({ "workload": { "rate": messages } }))
     }
 
     /// Sets the size of the payloads of the workload [default: 1 KiB].
     pub fn message_size(self, bytes: usize) -> Self {
-        self.with(&["workload", "size"], format!("{bytes}B").into())
+        self.with(json!({ "workload": { "size": format!("{bytes}B") } }))
     }
 
     /// Expects these acknowledged messages to be lost, and no others. A restore needs [`LossScope::AfterBackup`].
     pub fn expect_lost(self, lost: LossScope) -> Self {
-        self.with(&["expect", "lost"], word(lost))
+        self.with(json!({ "expect": { "lost": lost } }))
     }
 
     /// Fails unless the [clients](RunningDrill::client) store and process each message that they send this often.
     pub fn expect_delivery(self, guarantee: DeliveryGuarantee) -> Self {
-        self.with(&["expect", "delivery"], word(guarantee))
+        self.with(json!({ "expect": { "delivery": guarantee } }))
     }
 
     /// Fails unless the [reported work](RunningDrill::processed) on each subject is in the order of its stream.
     pub fn expect_ordered(self) -> Self {
-        self.with(&["expect", "ordered"], true.into())
+        self.with(json!({ "expect": { "ordered": true } }))
     }
 
     /// Fails if streams, consumers and applications do not work again this long after the first fault.
     pub fn max_recovery_time(self, time: Duration) -> Self {
-        self.with(&["expect", "recovery_time"], duration(time))
+        self.with(json!({ "expect": { "recovery_time": duration(time) } }))
     }
 
     /// Fails if no message is acknowledged for longer.
     pub fn max_write_outage(self, time: Duration) -> Self {
-        self.with(&["expect", "write_outage"], duration(time))
+        self.with(json!({ "expect": { "write_outage": duration(time) } }))
+    }
+
+    /// Lets a restore destroy this many messages that were acknowledged after the fault, or had survived it [default: 0].
+    pub fn max_destroyed(self, messages: u64) -> Self {
+        self.with(json!({ "expect": { "max_destroyed": number(messages) } }))
     }
 
     /// Makes the drill inconclusive with fewer acknowledged messages [default: 100].
     pub fn min_acknowledged(self, messages: u64) -> Self {
-        self.with(&["expect", "min_acknowledged"], number(messages))
+        self.with(json!({ "expect": { "min_acknowledged": number(messages) } }))
     }
 
     /// Lets the drill pass although something could not be checked. [`DrillResult::coverage`](crate::DrillResult::coverage) lists it.
     pub fn allow_unchecked(self) -> Self {
-        self.with(&["expect", "unchecked"], "anything".into())
+        self.with(json!({ "expect": { "unchecked": "anything" } }))
     }
 
     /// Adds fields of a scenario file that have no method, such as `cluster.encrypted = true`. They replace the values of the methods, and extend their lists.
@@ -155,12 +162,11 @@ impl DrillBuilder {
     /// If a value is invalid.
     pub fn build(mut self) -> Result<Drill> {
         for text in &self.additions {
-            let addition = text
-                .parse()
-                .map_err(ErrorKind::Invalid.wrap::<toml::de::Error>())?;
+            let addition = parse_fields(text).map_err(ErrorKind::Invalid.wrap())?;
             merge(&mut self.scenario, addition);
         }
-        let mut drill = Drill::parse(&self.scenario.to_string())?;
+        let file = Document::default().tables(&self.scenario);
+        let mut drill = Drill::parse(&file.into_text())?;
         (drill.options, drill.seed) = (self.options, self.seed);
         Ok(drill)
     }
@@ -173,26 +179,8 @@ impl DrillBuilder {
         self.build()?.start().await
     }
 
-    fn with(mut self, keys: &[&str], value: Value) -> Self {
-        let nest = |inner, key: &&str| Value::Table(Table::from_iter([((*key).to_owned(), inner)]));
-        if let Value::Table(addition) = keys.iter().rev().fold(value, nest) {
-            merge(&mut self.scenario, addition);
-        }
+    fn with(mut self, fields: Value) -> Self {
+        merge(&mut self.scenario, fields);
         self
-    }
-}
-
-/// Returns a variant as scenario files spell it.
-fn word(variant: impl serde::Serialize) -> Value {
-    Value::try_from(variant).unwrap_or_else(|error| error.to_string().into())
-}
-
-fn merge(table: &mut Table, addition: Table) {
-    for (key, new) in addition {
-        match (table.get_mut(&key), new) {
-            (Some(Value::Table(old)), Value::Table(new)) => merge(old, new),
-            (Some(Value::Array(old)), Value::Array(new)) => old.extend(new),
-            (_, new) => drop(table.insert(key, new)),
-        }
     }
 }

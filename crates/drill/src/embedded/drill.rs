@@ -106,7 +106,6 @@ impl Drill {
     }
 
     /// Like [`Self::start`], with recorded addresses, on a server that the caller has found.
-    #[doc(hidden)]
     pub fn start_for_clients(
         self,
         settings: DrillSettings,

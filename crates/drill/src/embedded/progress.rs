@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_engine::backup::Progress;
+use lifeboat_engine::internal::backup::Progress;
 use tracing::{Dispatch, Span, dispatcher, info, warn};
 
 use crate::environment::{LoadCounters, ProgressListener};

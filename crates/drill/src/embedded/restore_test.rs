@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::Overrides;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::Overrides;
 use lifeboat_harness::ServerConfig;
 
 use super::error::{ErrorKind, Result};

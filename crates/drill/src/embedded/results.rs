@@ -34,7 +34,7 @@ impl DrillResult {
         }
     }
 
-    #[doc(hidden)]
+    /// The run as `result.json` has it. Its type can change in any release.
     pub fn record(&self) -> &Run {
         &self.run
     }
@@ -57,32 +57,32 @@ impl DrillResult {
     /// The time from the acknowledgement of the oldest lost message until the fault, which is zero without a loss.
     /// `None` without a fault, if a stream could not be read, or if one has nothing left from before the fault.
     pub fn recovery_point(&self) -> Option<Duration> {
-        Duration::try_from_secs_f64(self.run.details.recovery?.recovery_point_seconds?).ok()
+        Duration::try_from_secs_f64(self.run.recovery?.recovery_point_seconds?).ok()
     }
 
     /// The lost messages that the recovery destroyed, and not the fault.
     pub fn destroyed_in_recovery(&self) -> Option<u64> {
-        Some(self.run.details.recovery?.destroyed_in_recovery)
+        Some(self.run.recovery?.destroyed_in_recovery)
     }
 
     /// The stored messages of other clients than the workload.
     pub fn foreign_messages(&self) -> Option<u64> {
-        Some(self.run.details.recovery?.foreign_messages)
+        Some(self.run.recovery?.foreign_messages)
     }
 
     /// What each application and each [client](crate::RunningDrill::client) has published, received and lost.
     pub fn apps(&self) -> &[AppMetrics] {
-        &self.run.details.apps
+        &self.run.apps
     }
 
     /// What has become of the messages that applications and clients have sent. `None` unless all their traffic was recorded.
     pub fn delivery(&self) -> Option<&DeliveryMetrics> {
-        self.run.details.delivery.as_ref()
+        self.run.delivery.as_ref()
     }
 
     /// What was checked of each stream, consumer and application, and what was not.
     pub fn coverage(&self) -> &[Coverage] {
-        &self.run.details.coverage
+        &self.run.coverage
     }
 
     /// The version of nats-server.

@@ -174,7 +174,6 @@ impl RunningDrill {
     }
 
     /// Like [`Self::step`]. Returns the names of the nodes that the step has selected or added.
-    #[doc(hidden)]
     pub async fn step_with_nodes(&mut self, step: &str) -> Result<Vec<String>> {
         let StepEnd { result, nodes } = self.send_step(step).await?;
         let kind =
@@ -200,7 +199,6 @@ impl RunningDrill {
     }
 
     /// Returns the state of its lab.
-    #[doc(hidden)]
     pub fn lab_state(&self) -> LabState {
         LabState {
             planned: self.planned.clone().into(),
@@ -222,7 +220,6 @@ impl RunningDrill {
     }
 
     /// Like [`Self::step_with_nodes`], for the next step of the scenario.
-    #[doc(hidden)]
     pub async fn next_step_with_nodes(&mut self) -> Result<Vec<String>> {
         let step = self.planned.pop_front();
         let step =
@@ -249,7 +246,6 @@ impl RunningDrill {
     }
 
     /// Makes [`Self::finish`] quick, because the test has failed anyway. The remaining steps do not run.
-    #[doc(hidden)]
     pub async fn fail_test(&mut self) {
         if let Some(step) = std::mem::take(&mut self.planned).front() {
             self.skip(step, "the test had failed");

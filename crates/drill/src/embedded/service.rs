@@ -2,7 +2,6 @@
 
 use super::error::{ErrorKind, Result};
 use super::running::RunningDrill;
-use super::step_fields::Fields;
 use crate::drill::LabCommand;
 use crate::environment::Report;
 use crate::spec::Fault;
@@ -15,13 +14,9 @@ impl RunningDrill {
     /// # Errors
     /// If the cluster does not recover.
     pub async fn during<T>(&mut self, fault: Fault, work: impl Future<Output = T>) -> Result<T> {
-        self.run_step(
-            "begin_fault",
-            Fields::default().text("fault", &fault.to_string()),
-        )
-        .await?;
+        self.begin_fault(&fault).await?;
         let output = work.await;
-        self.run_step("end_fault", Fields::default()).await?;
+        self.end_fault().await?;
         Ok(output)
     }
 

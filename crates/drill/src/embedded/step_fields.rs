@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use toml::{Table, Value};
+use serde::Serialize;
+use serde_json::{Map, Value, json};
 
 use super::error::{ErrorKind, Result};
 use super::node::Node;
@@ -16,11 +17,11 @@ const MORE_NODES: &str = "more_nodes";
 
 /// The fields of a step. There is a setter for each kind of value.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Fields(Table);
+pub(super) struct Fields(Map<String, Value>);
 
 impl Fields {
     pub(super) fn flag(self, name: &str, value: bool) -> Self {
-        self.with(name, value.into())
+        self.with(name, value)
     }
 
     pub(super) fn number(self, name: &str, value: u64) -> Self {
@@ -32,7 +33,11 @@ impl Fields {
     }
 
     pub(super) fn text(self, name: &str, value: &str) -> Self {
-        self.with(name, value.into())
+        self.with(name, value)
+    }
+
+    pub(super) fn choice(self, name: &str, value: &impl Serialize) -> Self {
+        self.with(name, json!(value))
     }
 
     pub(super) fn texts(
@@ -62,27 +67,25 @@ impl Fields {
     ) -> Self {
         let settings = settings.into_iter();
         let table = settings.map(|(field, value)| (field.into(), value.into().0));
-        self.with(name, Value::Table(table.collect()))
+        self.with(name, Value::Object(table.collect()))
     }
 
-    fn with(mut self, name: &str, value: Value) -> Self {
-        self.0.insert(name.to_owned(), value);
+    fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.0.insert(name.to_owned(), value.into());
         self
     }
 
     fn with_first_node(mut self, node: &Node) -> Self {
         let first = Value::from(node.to_string());
-        match self.0.remove(MORE_NODES) {
-            Some(Value::Array(more)) => {
-                self.with("node", Value::Array([vec![first], more].concat()))
-            }
+        match self.0.shift_remove(MORE_NODES) {
+            Some(Value::Array(more)) => self.with("node", [vec![first], more].concat()),
             Some(_) | None => self.with("node", first),
         }
     }
 
     /// A step with a single value, such as `run`, has one field without a name.
     fn into_step(mut self, step: &str) -> String {
-        let value = self.0.remove("").unwrap_or(Value::Table(self.0));
+        let value = self.0.remove("").unwrap_or(Value::Object(self.0));
         TypedStep::new(step, value).text()
     }
 }

@@ -1,27 +1,19 @@
 //! A stream of a drill that is built in code.
 
-use toml::{Table, Value};
+use serde_json::{Value, json};
 
 use super::values::{number, texts};
+use crate::spec::notation::merge;
 
 /// A stream that the drill creates. The workload publishes to it, and reads its consumers.
 #[derive(Debug, Clone)]
 #[must_use]
-pub struct Stream {
-    fields: Table,
-    consumers: Vec<Value>,
-    config: Table,
-}
+pub struct Stream(pub(super) Value);
 
 impl Stream {
     /// A stream with one replica and without subjects.
     pub fn new(name: &str) -> Self {
-        let empty = Self {
-            fields: Table::new(),
-            consumers: Vec::new(),
-            config: Table::new(),
-        };
-        empty.with("name", name.into())
+        Self(json!({ "name": name }))
     }
 
     /// Sets its subjects. The workload publishes to the first one.
@@ -41,7 +33,7 @@ impl Stream {
 
     /// Makes it a mirror of another stream of the drill.
     pub fn mirror(self, upstream: &str) -> Self {
-        self.with("mirror", upstream.into())
+        self.with("mirror", upstream)
     }
 
     /// Lets it source other streams of the drill.
@@ -51,7 +43,7 @@ impl Stream {
 
     /// Adds a durable consumer that the workload reads.
     pub fn consumer(mut self, name: &str) -> Self {
-        self.consumers.push(name.into());
+        merge(&mut self.0, json!({ "consumers": [name] }));
         self
     }
 
@@ -62,23 +54,13 @@ impl Stream {
 
     /// Sets a field of its configuration as the server names it, such as `config("retention", "workqueue")`.
     pub fn config(mut self, field: &str, value: impl Into<Setting>) -> Self {
-        self.config.insert(field.to_owned(), value.into().0);
+        self.0["config"][field] = value.into().0;
         self
     }
 
-    fn with(mut self, field: &str, value: Value) -> Self {
-        self.fields.insert(field.to_owned(), value);
+    fn with(mut self, field: &str, value: impl Into<Value>) -> Self {
+        self.0[field] = value.into();
         self
-    }
-
-    pub(super) fn into_table(mut self) -> Table {
-        if !self.consumers.is_empty() {
-            (self.fields).insert(String::from("consumers"), self.consumers.into());
-        }
-        if !self.config.is_empty() {
-            (self.fields).insert(String::from("config"), self.config.into());
-        }
-        self.fields
     }
 }
 
@@ -90,16 +72,16 @@ macro_rules! settings {
     ($($type:ty => $convert:expr,)*) => {$(
         impl From<$type> for Setting {
             fn from(value: $type) -> Self {
-                Self($convert(value))
+                Self($convert(value).into())
             }
         }
     )*};
 }
 
 settings! {
-    &str => Value::from,
-    String => Value::from,
-    bool => Value::from,
+    &str => std::convert::identity,
+    String => std::convert::identity,
+    bool => std::convert::identity,
     i32 => number,
     i64 => number,
     u32 => number,

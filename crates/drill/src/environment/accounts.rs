@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
-use lifeboat_archive::offline::LoginSource;
-use lifeboat_engine::jetstream::Connection;
-use lifeboat_engine::system::{Logins, SystemConnection};
+use lifeboat_archive::internal::offline::LoginSource;
+use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_engine::internal::system::{Logins, SystemConnection};
 use tokio::time::timeout;
 
 use super::context::DrillContext;

@@ -49,15 +49,13 @@ impl DrillContext<'_> {
         let user = self.login_of(spec.user.as_deref())?;
         let (login, authority) = proxy_login(spec, user, self.cluster(), &self.setup.directory)?;
         let authority = authority.map(|pem| self.artifacts.write_authority(&spec.name, &pem));
-        let login = (
-            login,
-            authority.transpose().map_err(|error| error.to_string())?,
-        );
+        let authority = authority.transpose().map_err(|error| error.to_string())?;
         let addresses = self.clusters.all().map(|one| one.nodes().len()).max();
         let app = App::bind(
             spec,
             addresses.unwrap_or(1),
             login,
+            authority,
             self.apps.wiring.clone(),
         )
         .await;

@@ -4,8 +4,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cp_r::CopyOptions;
 use serde::Serialize;
 
+use crate::access::remove_secrets;
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::Run;
 use crate::model::TestResult;
@@ -50,7 +52,7 @@ impl Artifacts {
 
     pub(crate) fn write_scenario(&self, text: &str) -> Result<(), ArtifactsError> {
         let path = self.root.join("scenario.toml");
-        fs::write(&path, text).map_err(ArtifactsError::at(&path))
+        fs::write(&path, remove_secrets(text)).map_err(ArtifactsError::at(&path))
     }
 
     /// Copies the definitions, so that the scenario here can be loaded without the user's files.
@@ -153,7 +155,7 @@ impl Artifacts {
 
     /// Moves the files of a cluster that did not start here. If that fails, they stay where they are.
     pub(super) fn adopt(&self, files: &Path) {
-        if copy_directory(files, &self.nodes()).is_ok() {
+        if CopyOptions::new().copy_tree(files, self.nodes()).is_ok() {
             let _removed = fs::remove_dir_all(files);
         }
     }
@@ -181,18 +183,4 @@ impl Artifacts {
         }
         Ok(())
     }
-}
-
-fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let target = to.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            copy_directory(&entry.path(), &target)?;
-        } else {
-            fs::copy(entry.path(), &target)?;
-        }
-    }
-    Ok(())
 }

@@ -9,7 +9,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout;
 
 use super::step_error::{Outcome, failed, not_run};
-use lifeboat_engine::backup::{BackupError, BackupSummary, Progress, RestoreSummary};
+use lifeboat_engine::internal::backup::{BackupError, BackupSummary, Progress, RestoreSummary};
 
 /// How long the first chunk may take. A restore request that a cluster ignores is repeated, which takes more than a
 /// minute.

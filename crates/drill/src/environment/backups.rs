@@ -13,9 +13,10 @@ use super::step_error::{Outcome, failed, not_run};
 use super::workload::Publisher;
 use crate::history::{ClientEvent, Event};
 use crate::spec::ExistingStream;
-use lifeboat_archive::Consumer;
-use lifeboat_archive::offline::{BackupFiles, MessageFilter, read_messages};
-use lifeboat_engine::backup::{BackupSummary, Overrides, RestoreOptions, RestoreSummary};
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::finding::{Allowances, topics};
+use lifeboat_archive::internal::offline::{BackupFiles, MessageFilter, read_messages};
+use lifeboat_engine::internal::backup::{BackupSummary, Overrides, RestoreOptions, RestoreSummary};
 
 impl DrillContext<'_> {
     /// Waits for a transfer in the background, and records its result.
@@ -163,6 +164,14 @@ pub(crate) fn restore_options(
             ..Overrides::default()
         },
         if_exists: if_exists.into(),
+        // A drill shows what these harms do, and its checkers judge the result.
+        allowances: Allowances::of(&[
+            topics::OTHER_ACCOUNT,
+            topics::HARMED_COPIES,
+            topics::UNFITTING_COPY,
+            topics::SILENT_UPSTREAM,
+            topics::ALL_EXPIRED,
+        ]),
         ..RestoreOptions::default()
     }
 }

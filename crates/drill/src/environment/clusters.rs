@@ -90,7 +90,8 @@ impl Clusters {
     /// Copies or moves the replica of a stream from a stopped node. Returns `false` if its disk has none.
     pub(crate) async fn take_replica(
         &self,
-        (cluster, node): (&Cluster, &str),
+        cluster: &Cluster,
+        node: &str,
         stream: &str,
         to: &Path,
     ) -> Result<bool, String> {

@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use lifeboat_engine::jetstream::{Connection, ConsumerInfo};
+use lifeboat_engine::internal::jetstream::{Connection, ConsumerInfo};
 use lifeboat_wait::{Probe, pause_for, until};
+use parking_lot::Mutex;
 
 use super::context::DrillContext;
-use super::locked::Locked;
 use super::patience::wait_at_most;
 use super::step_error::{Outcome, failed, not_run};
 use crate::checker::Activity;
 use crate::history::{AppConsumer, ServiceFact};
 use crate::model::{ConsumerRules, is_bucket};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 pub(crate) const CONSUMED_WITHIN: Duration = Duration::from_secs(300);
 /// After an election, a library can wait 30 seconds until its pull request expires.
@@ -47,8 +47,8 @@ type Lags = BTreeMap<AppConsumer, Lag>;
 struct Round<'c, 'a> {
     context: &'c DrillContext<'a>,
     idle: Option<Duration>,
-    last_sequences: Locked<BTreeMap<String, u64>>,
-    progress: Locked<Progress>,
+    last_sequences: Mutex<BTreeMap<String, u64>>,
+    progress: Mutex<Progress>,
 }
 
 #[derive(Default)]
@@ -127,8 +127,8 @@ impl DrillContext<'_> {
             let round = Round {
                 context: self,
                 idle,
-                last_sequences: Locked::default(),
-                progress: Locked::default(),
+                last_sequences: Mutex::default(),
+                progress: Mutex::default(),
             };
             let ended = until(within.saturating_sub(started.elapsed()), || round.probe()).await;
             let stalled = ended

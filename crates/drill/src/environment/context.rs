@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use lifeboat_harness::{Cluster, Error as HarnessError, Node};
+use parking_lot::Mutex;
 
 use super::apps::Apps;
 use super::artifacts::Artifacts;
 use super::clusters::Clusters;
 use super::continuous_backup::ContinuousBackup;
 use super::intent::Intent;
-use super::locked::Locked;
 use super::outside_state::Outside;
 use super::state::{Backups, NodeNames, Numbers, Promotions, ServiceTest, StuckConsumers};
 use super::step_error::{Outcome, StepError, failed, not_run};
@@ -26,10 +26,10 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) recorder: Recorder,
     pub(crate) publishers: Vec<Publisher>,
     /// The publishers that steps have needed for the streams of clients.
-    pub(super) client_publishers: Locked<BTreeMap<String, Publisher>>,
+    pub(super) client_publishers: Mutex<BTreeMap<String, Publisher>>,
     pub(crate) continuous: ContinuousBackup,
     pub(crate) apps: Apps,
-    pub(super) service: Locked<ServiceTest>,
+    pub(super) service: Mutex<ServiceTest>,
     /// Wakes the task that carries out the faults of a service.
     pub(super) service_fault_began: tokio::sync::Notify,
     pub(crate) names: NodeNames,
@@ -38,14 +38,14 @@ pub(crate) struct DrillContext<'a> {
     pub(crate) stuck: StuckConsumers,
     pub(crate) numbers: Numbers,
     /// The account as the scenario and the steps so far intend it.
-    pub(crate) intent: Locked<Intent>,
+    pub(crate) intent: Mutex<Intent>,
     /// What other programs have done.
-    pub(crate) outside: Locked<Outside>,
+    pub(crate) outside: Mutex<Outside>,
     pub(super) observation: tokio::sync::Mutex<Observed>,
     /// The panics of servers that were recorded, each with its node.
-    panics: Locked<BTreeSet<(String, String)>>,
+    panics: Mutex<BTreeSet<(String, String)>>,
     /// The server versions that were recorded.
-    pub(super) versions: Locked<BTreeSet<String>>,
+    pub(super) versions: Mutex<BTreeSet<String>>,
     changes: AtomicU64,
 }
 
@@ -84,20 +84,20 @@ impl<'a> DrillContext<'a> {
             apps: Apps::new(setup, &recorder.history),
             recorder,
             publishers,
-            client_publishers: Locked::default(),
+            client_publishers: Mutex::default(),
             continuous: ContinuousBackup::default(),
-            service: Locked::default(),
+            service: Mutex::default(),
             service_fault_began: tokio::sync::Notify::new(),
             names: NodeNames::default(),
             backups: Backups::default(),
             promotions: Promotions::default(),
             stuck: StuckConsumers::default(),
             numbers: Numbers::default(),
-            intent: Locked::default(),
-            outside: Locked::default(),
+            intent: Mutex::default(),
+            outside: Mutex::default(),
             observation: tokio::sync::Mutex::default(),
-            panics: Locked::default(),
-            versions: Locked::default(),
+            panics: Mutex::default(),
+            versions: Mutex::default(),
             changes: AtomicU64::new(0),
         }
     }

@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use lifeboat_repository::{ExportOptions, Moment, Point, Recipients, Repository, Writer};
+use lifeboat_repository::internal::{ExportOptions, Moment, Point, Recipients, Repository, Writer};
+use parking_lot::Mutex;
 use time::OffsetDateTime;
 use tokio::task::JoinSet;
 
 use super::step_error::{Outcome, failed, not_run};
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions, BackupSummary, StreamBackup};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::{
+    AccountOptions, BackupOptions, BackupSummary, StreamBackup,
+};
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// The number of streams that are read in parallel.
 const JOBS: usize = 4;
@@ -30,12 +32,8 @@ struct State {
 }
 
 impl ContinuousBackup {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn begin_step(&self, kind: &'static str) {
-        self.state().steps.insert(kind, OffsetDateTime::now_utc());
+        self.0.lock().steps.insert(kind, OffsetDateTime::now_utc());
     }
 
     /// Adds a point to the repository in a directory, and keeps adding more. It replaces an earlier writer.
@@ -62,7 +60,7 @@ impl ContinuousBackup {
         Box::pin(writer.add_point(&connection, &()))
             .await
             .map_err(failed)?;
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.repository = Some(repository);
         state.task.spawn(async move {
             loop {
@@ -74,7 +72,7 @@ impl ContinuousBackup {
     }
 
     pub(crate) fn stop(&self) {
-        self.state().task = JoinSet::new();
+        self.0.lock().task = JoinSet::new();
     }
 
     /// Exports the last point that ended before the last step of a kind began: one stream, or all. Also returns
@@ -86,7 +84,7 @@ impl ContinuousBackup {
         target: &Path,
     ) -> Outcome<(Point, Duration, Vec<BackupSummary>)> {
         let (repository, time) = {
-            let state = self.state();
+            let state = self.0.lock();
             let both = state
                 .repository
                 .clone()

@@ -11,12 +11,13 @@ use time::OffsetDateTime;
 use super::context::DrillContext;
 use crate::history::{AccountFact, Event, HistoryWriter};
 use crate::spec::StreamSpec;
-use lifeboat_archive::Level;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, MessageFilter, assess, read_messages};
-use lifeboat_engine::backup::{Overrides, RestoreOptions, restore_stream};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Allowances, topics};
+use lifeboat_archive::internal::offline::{BackupFiles, MessageFilter, assess, read_messages};
+use lifeboat_engine::internal::backup::{Overrides, RestoreOptions, restore_stream};
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// The most messages of one backup. Checkers keep the whole history in memory.
 const MAX_MESSAGES: u64 = 1_000_000;
@@ -52,6 +53,11 @@ pub(super) async fn restore_initial(
             config: Some(config),
             ..Overrides::default()
         },
+        allowances: Allowances::of(&[
+            topics::OTHER_ACCOUNT,
+            topics::HARMED_COPIES,
+            topics::ALL_EXPIRED,
+        ]),
         ..RestoreOptions::default()
     };
     let restored = restore_stream(connection, path, &options, &(), std::future::pending()).await;

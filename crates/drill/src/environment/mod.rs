@@ -22,7 +22,6 @@ mod faults;
 mod initial_data;
 mod intent;
 mod leadership;
-mod locked;
 mod node_selection;
 mod observation;
 mod operation;

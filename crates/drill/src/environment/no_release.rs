@@ -22,7 +22,8 @@ impl Release {
     pub(crate) fn change(
         &self,
         _: &Cluster,
-        _: (Operation, &[usize]),
+        _: Operation,
+        _: &[usize],
         _: Duration,
     ) -> Ready<Outcome<Option<String>>> {
         ready(self.never())

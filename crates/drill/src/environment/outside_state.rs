@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
+use lifeboat_engine::internal::jetstream::{StreamAdvisory, StreamOperation};
 use tokio::sync::Notify;
 
 use crate::history::{OBSERVED, OutsideOperation};
@@ -122,11 +122,12 @@ pub(crate) struct Outside {
 }
 
 impl Outside {
+    /// Lets the next snapshot of each stream count as another backup.
+    pub(crate) fn end_backups(&mut self) {
+        self.handled.clear();
+    }
+
     /// Returns the operation that an advisory completes.
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the engine may announce more operations"
-    )]
     pub(super) fn add(&mut self, advisory: &StreamAdvisory, now: u64) -> Option<OutsideOperation> {
         let stream = &advisory.stream;
         let mut change = |end| {

@@ -1,8 +1,7 @@
 //! Checks the progress that a backup or restore reports.
 
-use std::sync::{Mutex, PoisonError};
-
-use lifeboat_engine::backup::Progress;
+use lifeboat_engine::internal::backup::Progress;
+use parking_lot::Mutex;
 
 use super::step_error::{Outcome, failed};
 
@@ -26,7 +25,7 @@ struct Reports {
 impl ProgressChecker {
     /// Returns the events that were reported, such as retries.
     pub(crate) fn take_notes(&self) -> Vec<String> {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         std::mem::take(&mut reports.notes)
     }
 
@@ -35,7 +34,7 @@ impl ProgressChecker {
     /// # Errors
     /// If the progress was not reported, decreased, or ended early.
     pub(crate) fn finish(&self) -> Outcome<u64> {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         reports.end_phase();
         if reports.updates == 0 {
             return Err(failed("no progress was reported"));
@@ -63,13 +62,13 @@ impl Reports {
 
 impl Progress for ProgressChecker {
     fn phase(&self, name: &'static str, total: Option<u64>) {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         reports.end_phase();
         (reports.phase, reports.total, reports.done) = (name, total, 0);
     }
 
     fn done(&self, steps: u64) {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         if steps < reports.done {
             let (phase, before) = (reports.phase, reports.done);
             reports.error = Some(format!(
@@ -82,7 +81,7 @@ impl Progress for ProgressChecker {
 
     /// A transfer that fails and is repeated reports this before its next phase, so the current one may end early.
     fn note(&self, text: &str) {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         reports.total = None;
         reports.notes.push(text.to_owned());
     }

@@ -13,7 +13,7 @@ use lifeboat_kubernetes::{Chart, Error, Goal, ReleaseOptions, Summary, check_cha
 use super::operation::Operation;
 use super::step_error::{Outcome, StepError, failed, not_run};
 use crate::spec::{ChartSpec, ReleaseSpec, Setup};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 pub(crate) struct Release {
     inner: lifeboat_kubernetes::Release,
@@ -98,7 +98,8 @@ impl Release {
     /// Creates the namespace.
     pub(crate) async fn prepare(
         context: &KubeContext,
-        (release, directory): (&ReleaseSpec, &Path),
+        release: &ReleaseSpec,
+        directory: &Path,
         artifacts: &Path,
     ) -> Result<Self, String> {
         let (chart, mut options) = (chart_of(release, directory), ReleaseOptions::default());
@@ -142,7 +143,8 @@ impl Release {
     pub(crate) async fn change(
         &self,
         cluster: &Cluster,
-        (operation, ordinals): (Operation, &[usize]),
+        operation: Operation,
+        ordinals: &[usize],
         within: Duration,
     ) -> Outcome<Option<String>> {
         let (release, mut note) = (&self.inner, None);

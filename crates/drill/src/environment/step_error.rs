@@ -2,7 +2,7 @@
 
 use lifeboat_harness::Error as HarnessError;
 
-use lifeboat_engine::backup::BackupError;
+use lifeboat_engine::internal::backup::BackupError;
 
 pub(crate) type Outcome<T = ()> = Result<T, StepError>;
 

@@ -34,7 +34,6 @@ impl ConfigUsage {
     }
 
     /// One line for each list. The first one is there even if it is empty.
-    #[doc(hidden)]
     pub fn lines(&self) -> Vec<String> {
         let file = self.file.display();
         let used = match self.used.is_empty() {

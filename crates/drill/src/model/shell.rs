@@ -2,11 +2,9 @@
 
 use std::path::Path;
 
-#[doc(hidden)]
-pub use lifeboat_engine::jetstream::quote;
+pub use lifeboat_engine::internal::jetstream::quote;
 
 /// Quotes a path, and keeps it from looking like an option.
-#[doc(hidden)]
 pub fn quote_path(path: &Path) -> String {
     let text = path.display().to_string();
     match text.starts_with('-') {

@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 use super::backup_input::{BackupInput, StreamInput};
 use super::check::{Check, CheckName};
 use super::settings::Policy;
-use lifeboat_archive::model::count;
-use lifeboat_archive::{Defect, Severity};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::{Defect, Severity};
 
 /// The most defects that a check lists. `lifeboat verify` lists all.
 const MAX_DEFECTS: usize = 3;
@@ -64,7 +64,8 @@ pub(super) fn check_account(backup: &BackupInput) -> Vec<Check> {
 pub(super) fn check_policy(
     policy: Policy,
     streams: &[StreamInput],
-    (began_at, is_sample): (OffsetDateTime, bool),
+    began_at: OffsetDateTime,
+    is_sample: bool,
     recovery: Option<Duration>,
 ) -> Vec<Check> {
     let mut checks = Vec::new();

@@ -14,12 +14,12 @@ use time::format_description::well_known::Rfc3339;
 
 use super::account::{AccountInput, Link, links};
 use super::error::RestoreTestError;
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::offline::{
     AccountFiles, AccountStreams, BackupFiles, OfflineError, SystemFiles,
 };
-use lifeboat_archive::{ArchiveFormat, Defects, files};
-use lifeboat_engine::backup::{BackupSpan, StreamBackup};
+use lifeboat_archive::internal::{ArchiveFormat, Defects, files};
+use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup};
 
 #[derive(Debug)]
 pub struct BackupInput {

@@ -57,7 +57,7 @@ impl CheckName {
     }
 
     /// Explains the consequences of a failure, and what to do.
-    pub fn failure_means(self) -> &'static str {
+    pub(crate) fn failure_means(self) -> &'static str {
         match self {
             Self::Sound => {
                 "the backup is damaged, and the damaged data cannot be restored from it; take a new backup, and \

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use lifeboat_harness::Error as HarnessError;
 
-use lifeboat_archive::offline::OfflineError;
+use lifeboat_archive::internal::offline::OfflineError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreTestError {

@@ -12,11 +12,11 @@ use serde_json::{Map, Value};
 use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::offline::is_mirror;
-use lifeboat_engine::backup::{BackupSpan, StreamBackup, find_misfits};
-use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::offline::is_mirror;
+use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup, find_misfits};
+use lifeboat_engine::internal::jetstream::{Connection, RequestError, read_messages};
 
 /// How long a message may take from an upstream. Mirrors retry a missing upstream after 10 s.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -91,7 +91,7 @@ async fn check_fit(
         let upstream = restored.iter().find(|one| one.label == link.upstream)?;
         Some((&link.config, &*upstream.backup))
     }));
-    let misfits = match find_misfits((&stream.backup, &stream.config), &upstreams, span).await {
+    let misfits = match find_misfits(&stream.backup, &stream.config, &upstreams, span).await {
         Ok(misfits) => misfits,
         Err(error) => return Some(Check::inconclusive(CheckName::Usable, error.to_string())),
     };

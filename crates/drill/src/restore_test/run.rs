@@ -22,8 +22,8 @@ use super::stream::{self, Attempt};
 use super::usability::check_usability;
 use crate::artifacts::RunDirectory;
 use crate::model::TestResult;
-use lifeboat_archive::model::group_by_upstreams;
-use lifeboat_engine::backup::{BackupSpan, Progress};
+use lifeboat_archive::internal::model::group_by_upstreams;
+use lifeboat_engine::internal::backup::{BackupSpan, Progress};
 
 pub trait RestoreTestListener: Send + Sync {
     fn stage(&self, text: &str);
@@ -37,15 +37,7 @@ pub trait RestoreTestListener: Send + Sync {
 ///
 /// # Errors
 /// [`RestoreTestError`] if the test cannot start, or if its result cannot be written.
-pub async fn run_restore_test(
-    backup: &BackupInput,
-    settings: &RestoreTestSettings,
-    listener: &dyn RestoreTestListener,
-) -> Result<RestoreTest, RestoreTestError> {
-    run_restore_test_boxed(backup, settings, listener).await
-}
-
-fn run_restore_test_boxed<'a>(
+pub fn run_restore_test<'a>(
     backup: &'a BackupInput,
     settings: &'a RestoreTestSettings,
     listener: &'a dyn RestoreTestListener,
@@ -89,7 +81,8 @@ async fn execute(
     let restore_time = restore_start.elapsed();
 
     listener.stage("publishing and consuming");
-    check_all_usable(&cluster, (&streams, &backup.span), &mut attempts).await;
+    check_all_usable(&cluster, &streams, &backup.span, &mut attempts).await;
+    let expiry = stream::check_expiry(&attempts);
     let stream_tests: Vec<StreamTest> = attempts
         .into_iter()
         .map(|attempt| {
@@ -102,15 +95,17 @@ async fn execute(
     let all_restored = stream_tests.iter().all(|stream| stream.restored);
     let recovery = all_restored.then_some(restore_time);
     let mut checks = check_account(backup);
+    checks.extend(expiry);
     checks.extend(check_policy(
         settings.policy,
         &with_read_configs(&backup.streams, &streams),
-        (began_at, sample.is_some()),
+        began_at,
+        sample.is_some(),
         recovery,
     ));
     let mut restore_test = RestoreTest {
         format: FORMAT,
-        lifeboat: Some(lifeboat_archive::release::version()),
+        lifeboat: Some(lifeboat_archive::internal::release::version()),
         backup: backup
             .path
             .canonicalize()
@@ -196,7 +191,8 @@ async fn restore_all(
 /// Checks that all restored streams work. Messages are published to a stream itself and to its upstreams.
 async fn check_all_usable(
     cluster: &TestCluster,
-    (streams, span): (&[StreamInput], &BackupSpan),
+    streams: &[StreamInput],
+    span: &BackupSpan,
     attempts: &mut [Attempt],
 ) {
     let restored: Vec<RestoredStream> = attempts

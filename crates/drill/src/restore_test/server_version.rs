@@ -1,6 +1,6 @@
 //! The server version for a backup that names none.
 
-use lifeboat_engine::backup::MESSAGE_ARCHIVES_SINCE;
+use lifeboat_engine::internal::backup::MESSAGE_ARCHIVES_SINCE;
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS};
 use semver::Version;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use lifeboat_harness::{Runtime, ServerBinary, ServerConfig};
 
 use super::sample::Sample;
-use lifeboat_engine::backup::Overrides;
+use lifeboat_engine::internal::backup::Overrides;
 
 #[derive(Debug, Clone)]
 pub struct RestoreTestSettings {

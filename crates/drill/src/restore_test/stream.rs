@@ -13,13 +13,14 @@ use super::record::{StreamTest, Timing};
 use super::settings::RestoreTestSettings;
 use super::timing::PhaseTimer;
 use crate::model::TestResult;
-use lifeboat_archive::Level;
-use lifeboat_archive::compat::remarks::is_about_redelivery;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{BackupFiles, OfflineError, verify};
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::Level;
+use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
+use lifeboat_archive::internal::offline::{BackupFiles, OfflineError, verify};
+use lifeboat_engine::internal::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
-    TargetAccount, plan_restore_into,
+    TargetAccount, plan_stream,
 };
 
 pub(super) struct Attempt {
@@ -28,6 +29,8 @@ pub(super) struct Attempt {
     pub(super) config: Option<Map<String, Value>>,
     /// Absent if it could not be read.
     pub(super) backup: Option<Arc<StreamBackup>>,
+    /// Number of messages that the server has removed as expired.
+    pub(super) expired: u64,
 }
 
 impl Attempt {
@@ -37,6 +40,23 @@ impl Attempt {
         checks.retain(|check| *check != restored());
         checks.push(Check::fail(CheckName::Restored, description));
     }
+}
+
+/// Returns an inconclusive check if all messages have expired. A stream of short-lived messages beside others is normal.
+pub(super) fn check_expiry(attempts: &[Attempt]) -> Option<Check> {
+    let expired: u64 = attempts.iter().map(|attempt| attempt.expired).sum();
+    let saved: u64 = attempts
+        .iter()
+        .map(|attempt| attempt.restore_test.messages)
+        .sum();
+    (expired > 0 && expired == saved).then(|| {
+        let detail = format!(
+            "no message was compared, because the server has removed the {} of the backup as expired; test a newer backup, or \
+             add --set max_age=0",
+            count(expired, "message")
+        );
+        Check::inconclusive(CheckName::Equal, detail)
+    })
 }
 
 /// Restores a stream and compares it with its backup. Whether it works is checked after all streams were restored.
@@ -65,6 +85,7 @@ pub(super) async fn restore(
         },
         config: None,
         backup: None,
+        expired: 0,
     };
     timer.phase("reading", None);
     match StreamBackup::open(&stream.path).await {
@@ -102,12 +123,11 @@ async fn restore_backup(
         overrides: overrides(cluster, stream, settings, &mut restore_test.notes),
         if_exists: IfExists::Fail,
         every_replica: settings.every_replica,
-        keep_old: None,
-        tuning: None,
+        ..RestoreOptions::default()
     };
     let planning = async {
         let target = TargetAccount::fetch(cluster.connection_of(stream)).await?;
-        plan_restore_into(&target, backup, &options).await
+        plan_stream(&target, backup, &options).await
     };
     let plan = match planning.await {
         Ok(plan) => plan,
@@ -117,7 +137,10 @@ async fn restore_backup(
             return;
         }
     };
-    restore_test.checks.push(complete(&plan.missing, backup));
+    let missing_in_backup = plan.findings.texts(Kind::Incomplete);
+    restore_test
+        .checks
+        .push(complete(&missing_in_backup, backup));
     attempt.config = Some(plan.config.clone());
     restore_test.replicas = plan.replicas();
     restore_test.consumers = plan.consumers.len();
@@ -126,14 +149,17 @@ async fn restore_backup(
         return;
     }
     let member = (cluster.restores).add(&stream.name, cluster.connection_of(stream));
-    let missing_in_backup = plan.missing.clone();
+
     match member.restore(backup, plan, &options, timer).await {
         Ok(summary) => {
             restore_test.restored = true;
+            attempt.expired = summary.missing_messages.expired;
             restore_test
                 .checks
                 .extend(checks_of_success(&summary, &missing_in_backup));
-            restore_test.notes.extend(summary.notes);
+            restore_test
+                .notes
+                .extend(summary.findings.texts(Kind::Information));
         }
         Err(error) => restore_test.checks.extend(checks_of_error(&error)),
     }
@@ -249,14 +275,17 @@ fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> 
         Check::not_applicable(CheckName::Consumers, "the backup contains no consumers")
     } else {
         let consumers = count(summary.consumers as u64, "consumer");
-        let repeats = |note: &String| is_about_redelivery(note);
-        let detail = match summary.notes.iter().any(repeats) {
+        let repeats = |finding: &Finding| is_about_redelivery(&finding.text);
+        let detail = match summary.findings.iter().any(repeats) {
             true => format!("{consumers} restored; the notes say which messages come again"),
             false => format!("{consumers} restored with unchanged positions"),
         };
         Check::pass(CheckName::Consumers, detail)
     };
-    let mut differences = summary.missing.clone();
+    // A test can restore a stream without its upstreams.
+    let mut findings = summary.findings.clone();
+    findings.retain(|finding| finding.topic != topics::TEMPORARY_START);
+    let mut differences = findings.texts(Kind::Incomplete);
     differences.retain(|text| {
         !missing_in_backup.contains(text) && !summary.misplaced_consumers.contains(text)
     });

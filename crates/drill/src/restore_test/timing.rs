@@ -1,10 +1,12 @@
 //! Measures how long each phase of a restore takes, from its progress events.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 use super::record::Timing;
-use lifeboat_engine::backup::Progress;
+use lifeboat_engine::internal::backup::Progress;
 
 /// Measures the phases, and forwards the progress to another listener.
 pub(super) struct PhaseTimer {
@@ -36,7 +38,7 @@ impl PhaseTimer {
 
     /// Ends the current phase and returns the duration of all phases.
     pub(super) fn finish(&self) -> Timing {
-        let mut phases = self.phases();
+        let mut phases = self.phases.lock();
         phases.finish_current();
         let sum = |names: &[&str]| {
             let finished = phases.finished.iter();
@@ -50,16 +52,12 @@ impl PhaseTimer {
             comparing_seconds: sum(&["comparing"]),
         }
     }
-
-    fn phases(&self) -> MutexGuard<'_, Phases> {
-        self.phases.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Progress for PhaseTimer {
     fn phase(&self, name: &'static str, total: Option<u64>) {
         {
-            let mut phases = self.phases();
+            let mut phases = self.phases.lock();
             phases.finish_current();
             phases.current = Some((name, Instant::now()));
         }

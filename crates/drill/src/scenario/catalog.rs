@@ -11,10 +11,9 @@ use glob::Pattern;
 
 use super::file::Scenario;
 use super::load::load;
-use super::upgrade::{digest, earlier_digest};
-use crate::compat::words::old_guarantee;
+
 use crate::spec::Diagnostic;
-use lifeboat_archive::model::{Digest, did_you_mean};
+use lifeboat_archive::internal::model::{Digest, did_you_mean};
 
 /// The scenarios that run everywhere, and by default.
 const CORE: &str = "scenarios/core";
@@ -40,11 +39,7 @@ impl Source {
             return Ok(());
         }
         let message = "a lab does not work in operator mode: remove `operator`, or run the scenario as a drill";
-        Err(Diagnostic {
-            path: self.path.clone(),
-            position: None,
-            message: message.to_owned(),
-        })
+        Err(Diagnostic::new(&self.path, message))
     }
 
     /// Whether it is a built-in scenario that runs everywhere.
@@ -61,10 +56,7 @@ impl Source {
     /// Whether a text selects it by group, guarantee, or a pattern of names.
     fn is_selected_by(&self, text: &str) -> bool {
         let matches = || Pattern::new(text).is_ok_and(|one| one.matches(&self.scenario.name));
-        self.group() == text
-            || self.scenario.guarantee == text
-            || self.had_guarantee(text)
-            || matches()
+        self.group() == text || self.scenario.guarantee == text || matches()
     }
 
     /// The digest of what the drill does. Comments, descriptions and known failures are left out, so that runs stay
@@ -88,32 +80,35 @@ impl Source {
         }
     }
 
-    /// The digests that earlier releases computed for the same drill.
-    #[doc(hidden)]
-    pub fn earlier_digests(&self) -> impl Iterator<Item = String> {
-        let of_file = self.scenario.upgraded.as_ref();
-        let of_file = of_file.map(|file| file.digest.clone());
-        earlier_digest(&self.text).into_iter().chain(of_file)
-    }
-
-    /// Whether a text is the name that an earlier release had for its guarantee.
-    #[doc(hidden)]
-    pub fn had_guarantee(&self, text: &str) -> bool {
-        let scenario = &self.scenario;
-        text != scenario.guarantee && text == old_guarantee(&scenario.name, &scenario.guarantee)
-    }
-
     /// Loads the text of a scenario file.
-    #[doc(hidden)]
     pub fn parse(path: &Path, text: String) -> Result<Self, Diagnostic> {
-        source(path, text)
+        let scenario = load(path, &text)?;
+        let checked = scenario.check_known_steps();
+        checked.map_err(|error| Diagnostic::of(path, &text, error))?;
+        let upgraded = scenario.upgraded.as_ref();
+        Ok(Self {
+            path: path.to_owned(),
+            text: upgraded.map_or(text, |file| file.text.clone()),
+            scenario,
+        })
     }
 
     /// Loads a scenario file.
-    #[doc(hidden)]
     pub fn read(path: &Path) -> Result<Self, Diagnostic> {
-        source(path, read_text(path)?)
+        Self::parse(path, read_text(path)?)
     }
+}
+
+fn digest(mut scenario: toml::Table) -> String {
+    for key in ["about", "guarantee", "servers"] {
+        scenario.remove(key);
+    }
+    if let Some(toml::Value::Table(expect)) = scenario.get_mut("expect") {
+        expect.remove("known");
+        // Earlier runs had no limit without saying so.
+        expect.retain(|key, value| key != "max_destroyed" || value.as_str() != Some("any"));
+    }
+    Digest::of(scenario.to_string().as_bytes()).to_string()
 }
 
 /// The built-in scenarios.
@@ -130,7 +125,7 @@ impl Catalog {
     pub fn built_in() -> Result<Self, Diagnostic> {
         let sources = BUILT_IN
             .iter()
-            .map(|(path, text)| source(Path::new(path), (*text).to_owned()))
+            .map(|(path, text)| Source::parse(Path::new(path), (*text).to_owned()))
             .collect::<Result<_, _>>()?;
         Ok(Self { sources })
     }
@@ -140,7 +135,6 @@ impl Catalog {
     ///
     /// # Errors
     /// Like [`Self::built_in`].
-    #[doc(hidden)]
     pub fn for_arguments(arguments: &[impl AsRef<Path>]) -> Result<Self, Diagnostic> {
         let is_file = |path: &Path| path.extension() == Some(OsStr::new("toml"));
         if !arguments.is_empty() && arguments.iter().map(AsRef::as_ref).all(is_file) {
@@ -152,39 +146,31 @@ impl Catalog {
     }
 
     /// Returns the built-in scenario with this text, without loading the others.
-    #[doc(hidden)]
     pub fn built_in_with_text(text: &str) -> Option<Source> {
         let (path, _) = BUILT_IN.iter().find(|(_, built_in)| *built_in == text)?;
-        source(Path::new(path), text.to_owned()).ok()
-    }
-
-    /// Like [`Self::find_text`]. It loads the built-in scenarios only to suggest a name.
-    pub(crate) fn text_of(name_or_file: &str) -> Result<(PathBuf, String), Diagnostic> {
-        let file = Path::new(name_or_file);
-        let is_named = |path: &str| Path::new(path).file_stem() == Some(file.as_os_str());
-        match BUILT_IN.iter().find(|(path, _)| is_named(path)) {
-            Some((path, text)) => Ok((PathBuf::from(path), (*text).to_owned())),
-            None if file.exists() => Ok((file.to_owned(), read_text(file)?)),
-            None => Self::built_in()?.find_text(name_or_file),
-        }
-    }
-
-    /// All scenarios.
-    pub fn all(&self) -> &[Source] {
-        &self.sources
+        Source::parse(Path::new(path), text.to_owned()).ok()
     }
 
     /// Finds the text of a built-in scenario or a file. A file may have no steps yet.
     ///
     /// # Errors
     /// If there is neither, with a suggestion.
-    pub fn find_text(&self, name_or_file: &str) -> Result<(PathBuf, String), Diagnostic> {
-        let path = Path::new(name_or_file);
-        if self.named(name_or_file).is_some() || !path.exists() {
-            let source = self.find(name_or_file)?;
-            return Ok((source.path, source.text));
+    pub fn text_of(name_or_file: &str) -> Result<(PathBuf, String), Diagnostic> {
+        let file = Path::new(name_or_file);
+        let is_named = |path: &str| Path::new(path).file_stem() == Some(file.as_os_str());
+        match BUILT_IN.iter().find(|(path, _)| is_named(path)) {
+            Some((path, text)) => Ok((PathBuf::from(path), (*text).to_owned())),
+            None if file.exists() => Ok((file.to_owned(), read_text(file)?)),
+            None => {
+                let source = Self::built_in()?.find(name_or_file)?;
+                Ok((source.path, source.text))
+            }
         }
-        Ok((path.to_owned(), read_text(path)?))
+    }
+
+    /// All scenarios.
+    pub fn all(&self) -> &[Source] {
+        &self.sources
     }
 
     /// Finds scenarios by name or file as [`Self::find`] does, or all built-in ones of a group (`corruption`), of a
@@ -211,11 +197,6 @@ impl Catalog {
         self.find_or_suggest(name_or_file, "scenario or file", &[])
     }
 
-    fn named(&self, name: &str) -> Option<&Source> {
-        let mut sources = self.sources.iter();
-        sources.find(|source| source.scenario.name == name)
-    }
-
     /// Finds a scenario or file. `kinds` and `other_names` are for the error.
     fn find_or_suggest(
         &self,
@@ -223,7 +204,8 @@ impl Catalog {
         kinds: &str,
         other_names: &[&str],
     ) -> Result<Source, Diagnostic> {
-        if let Some(source) = self.named(name_or_file) {
+        let is_named = |source: &&Source| source.scenario.name == name_or_file;
+        if let Some(source) = self.sources.iter().find(is_named) {
             return Ok(source.clone());
         }
         let path = Path::new(name_or_file);
@@ -234,11 +216,8 @@ impl Catalog {
         let names = self.sources.iter().map(|one| one.scenario.name.as_str());
         let names: Vec<_> = names.chain(other_names.iter().copied()).collect();
         let hint = did_you_mean(name_or_file, &names);
-        Err(Diagnostic {
-            path: path.to_owned(),
-            position: None,
-            message: format!("unknown {kinds}; `lifeboat drill list` shows all scenarios{hint}"),
-        })
+        let message = format!("unknown {kinds}; `lifeboat drill list` shows all scenarios{hint}");
+        Err(Diagnostic::new(path, message))
     }
 }
 
@@ -246,11 +225,7 @@ impl Catalog {
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 fn read_text(path: &Path) -> Result<String, Diagnostic> {
-    let error = |message| Diagnostic {
-        path: path.to_owned(),
-        position: None,
-        message,
-    };
+    let error = |message| Diagnostic::new(path, message);
     let mut bytes = Vec::new();
     let file = fs::File::open(path).map(|file| file.take(MAX_FILE_BYTES + 1));
     let read = file.and_then(|mut file| file.read_to_end(&mut bytes));
@@ -259,18 +234,6 @@ fn read_text(path: &Path) -> Result<String, Diagnostic> {
         return Err(error(String::from(message)));
     }
     String::from_utf8(bytes).map_err(|_| error(String::from("it is not UTF-8; save it as UTF-8")))
-}
-
-fn source(path: &Path, text: String) -> Result<Source, Diagnostic> {
-    let scenario = load(path, &text)?;
-    let checked = scenario.check_known_steps();
-    checked.map_err(|error| Diagnostic::of(path, &text, error))?;
-    let upgraded = scenario.upgraded.as_ref();
-    Ok(Source {
-        path: path.to_owned(),
-        text: upgraded.map_or(text, |file| file.text.clone()),
-        scenario,
-    })
 }
 
 #[cfg(test)]

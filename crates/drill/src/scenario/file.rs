@@ -8,7 +8,6 @@ use schemars::JsonSchema;
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 
-use super::upgrade::Upgraded;
 use crate::spec::{
     AppTable, At, ClusterTable, ConfineEntry, Confinement, ContextEntry, Definitions, Effects,
     ExpectTable, Expectations, MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError,
@@ -45,7 +44,7 @@ pub(super) struct File {
     /// Contexts of the `nats` CLI that commands use, such as `{ prod = "streams", sys = "system", dr = { user = "restore" } }`
     #[serde(default)]
     contexts: BTreeMap<At<String>, ContextEntry>,
-    /// Let the scripts of steps write only to the drill's directories, and connect only to its ports: `true`, or exceptions such as `{ write = ["/var/log/backup"], ports = [5432] }` [default: false]
+    /// Let the scripts of steps write only to the drill's directories, and connect only to its ports: `true`, `false`, or exceptions such as `{ write = ["/var/log/backup"], ports = [5432] }` [default: true, except on Kubernetes]
     confine: Option<At<ConfineEntry>>,
     /// Directory in which the commands of steps and applications run [default: that of the scenario]
     #[schemars(title = "path")]
@@ -96,20 +95,17 @@ pub struct Scenario {
     /// What it runs on.
     pub setup: Setup,
     /// What happens.
-    #[doc(hidden)]
     pub steps: Vec<Step>,
     /// What the steps do together.
     pub(crate) effects: Effects,
     /// The expected outcome.
     pub expect: Expectations,
     /// Set if the file has the words of an earlier release.
-    #[doc(hidden)]
     pub upgraded: Option<Upgraded>,
 }
 
 impl Scenario {
     /// The number of nodes that its steps add.
-    #[doc(hidden)]
     pub fn added_nodes(&self) -> usize {
         self.effects.added_nodes
     }
@@ -126,6 +122,15 @@ fn directory_of(file: &Path) -> PathBuf {
     let parent = file.parent().filter(|path| !path.as_os_str().is_empty());
     let parent = parent.unwrap_or(Path::new("."));
     std::path::absolute(parent).unwrap_or_else(|_| parent.to_owned())
+}
+
+/// What differs for a scenario whose file has the words of an earlier release.
+#[derive(Debug, Clone)]
+pub struct Upgraded {
+    /// The file in current words.
+    pub(super) text: String,
+    /// Not set if the file only states its format.
+    pub has_old_words: bool,
 }
 
 impl File {
@@ -313,12 +318,8 @@ impl File {
             None => None,
         };
         let defined = self.definitions.as_ref().zip(self.defined.as_deref());
-        let streams = resolve_streams(
-            &self.stream,
-            defined,
-            (&cluster, recovery.as_ref()),
-            replicas,
-        )?;
+        let streams =
+            resolve_streams(&self.stream, defined, &cluster, recovery.as_ref(), replicas)?;
         let contexts = resolve_contexts(&self.contexts, recovery.is_some())?;
         let apps = AppTable::resolve_all(&self.app, &cluster.access)?;
         Ok(Setup {
@@ -332,7 +333,7 @@ impl File {
                 .collect(),
             context_tables: contexts,
             step_commands: Vec::new(),
-            confinement: Confinement::resolve(self.confine.as_ref())?,
+            confinement: Confinement::resolve(self.confine.as_ref(), self.kubernetes.is_some())?,
             access: Arc::default(),
             recovery_cluster: recovery,
             streams,

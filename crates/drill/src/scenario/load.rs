@@ -7,8 +7,7 @@ use serde::Deserialize as _;
 use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
 
-use super::file::{File, LabKnowledge, Scenario};
-use super::upgrade::Upgraded;
+use super::file::{File, LabKnowledge, Scenario, Upgraded};
 use super::{mistakes, short_form};
 use crate::compat::scenario::Upgrade;
 use crate::spec::{Diagnostic, Result, SpecError};
@@ -29,7 +28,6 @@ pub fn load(path: &Path, text: &str) -> Result<Scenario, Diagnostic> {
 }
 
 /// Loads a scenario to which steps are still added.
-#[doc(hidden)]
 pub fn load_unfinished(path: &Path, text: &str) -> Result<Scenario, Diagnostic> {
     let loader = Loader {
         is_unfinished: true,
@@ -83,7 +81,10 @@ impl<'a> Loader<'a> {
         if file.is_err()
             && let Some(upgrade) = self.upgrade()?
         {
-            upgraded = Some(Upgraded::new(&upgrade, self.text));
+            upgraded = Some(Upgraded {
+                text: upgrade.text(),
+                has_old_words: upgrade.has_old_words,
+            });
             file = deserialize(upgrade.document);
         }
         match file

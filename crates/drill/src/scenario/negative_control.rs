@@ -20,7 +20,6 @@ pub enum Control {
 
 impl Scenario {
     /// Chooses the wrong expectation.
-    #[doc(hidden)]
     pub fn control(&self) -> Control {
         let streams = || self.setup.streams.iter();
         // Messages may be missing for other reasons if the server evicts them or a step deletes them.

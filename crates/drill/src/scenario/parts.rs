@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-pub(super) const STEP: &str = "[[step]]";
+const STEP: &str = "[[step]]";
 const EXPECT: &str = "[expect]";
 const KNOWN: &str = "[[expect.";
 

@@ -3,20 +3,20 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use toml::{Table, Value};
+use serde_json::json;
 
 use super::catalog::Source;
+use super::document::Document;
 use super::file::{LabKnowledge, Scenario};
 use super::load::{load, load_unfinished, reload_unfinished};
-use super::parts::{Parts, STEP};
-use super::short_form::main_field;
-use crate::spec::{Diagnostic, NodeSelector, StreamSpec};
+use super::parts::Parts;
+use super::typed_step::TypedStep;
+use crate::spec::notation::parse_fields;
+use crate::spec::{Diagnostic, StreamSpec};
 use crate::steps::Step;
 
 /// Shorter pauses between steps are not recorded.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
-/// Begins the comment that stands for a step on a stream which a replay lacks.
-const ON_CLIENT_STREAM: &str = "# On a stream of a client: ";
 const STREAM: &str = "[[stream]]";
 
 /// A scenario with the steps so far.
@@ -25,146 +25,18 @@ pub struct ScenarioRecorder {
     path: PathBuf,
     /// Everything before the steps, one table each.
     head: Vec<String>,
-    /// Steps and comments, each with its line ending.
-    steps: Vec<String>,
+    entries: Vec<Entry>,
     expect: String,
     known: LabKnowledge,
     client_streams: Vec<StreamSpec>,
 }
 
-/// A step as a user typed it, such as `kill = { node = "leader of ORDERS" }`.
 #[derive(Debug, Clone)]
-pub struct TypedStep {
-    name: String,
-    value: Value,
-}
-
-impl TypedStep {
-    /// Parses a step.
-    ///
-    /// # Errors
-    /// If the text is not one TOML key with its value.
-    pub fn parse(text: &str) -> Result<Self, Diagnostic> {
-        let error = |message: &str| Diagnostic {
-            path: PathBuf::from(text.trim()),
-            position: None,
-            message: message.to_owned(),
-        };
-        let table: Table = text
-            .parse()
-            .map_err(|invalid: toml::de::Error| error(invalid.message()))?;
-        let mut steps = table.into_iter();
-        let (Some((name, mut value)), None) = (steps.next(), steps.next()) else {
-            return Err(error("expected one step, such as kill = { node = \"n2\" }"));
-        };
-        if !value.is_table()
-            && let Some(field) = main_field(&name)
-        {
-            value = Value::Table(Table::from_iter([(field.to_owned(), value)]));
-        }
-        Ok(Self { name, value })
-    }
-
-    /// Creates a step from its fields.
-    pub fn new(name: &str, value: Value) -> Self {
-        Self {
-            name: name.to_owned(),
-            value,
-        }
-    }
-
-    /// The name of the step, such as `kill`.
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// The selectors that name a role instead of a node.
-    pub(crate) fn roles(&self) -> Vec<NodeSelector> {
-        let mut roles = Vec::new();
-        let mut value = self.value.clone();
-        for_each_role(&mut value, &mut |_, role| roles.push(role));
-        roles
-    }
-
-    /// A field with a text.
-    pub(crate) fn field(&self, name: &str) -> Option<&str> {
-        self.value.get(name)?.as_str()
-    }
-
-    /// The one or more nodes in the field `node`.
-    pub(crate) fn nodes(&self) -> Vec<String> {
-        let mut nodes = Vec::new();
-        if let Some(field) = self.value.get("node") {
-            for_each_text(&mut field.clone(), &mut |node| nodes.push(node.clone()));
-        }
-        nodes
-    }
-
-    /// Whether it names one of these nodes.
-    pub(crate) fn mentions(&self, nodes: &[String]) -> bool {
-        let mut is_mentioned = false;
-        for_each_text(&mut self.value.clone(), &mut |text| {
-            is_mentioned |= nodes.contains(text)
-        });
-        is_mentioned
-    }
-
-    /// Replaces roles by the names of nodes.
-    pub(crate) fn replace_roles(&mut self, node_of: impl Fn(&NodeSelector) -> Option<String>) {
-        for_each_role(&mut self.value, &mut |text, role| {
-            if let Some(node) = node_of(&role) {
-                *text = node;
-            }
-        });
-    }
-
-    /// The text in a scenario file: the subject first, then other fields, then the name for later steps.
-    pub fn text(&self) -> String {
-        let Value::Table(fields) = &self.value else {
-            return format!("{} = {}", self.name, self.value);
-        };
-        let rank = |field: &str| match field {
-            "node" | "stream" | "backup" => 0,
-            "as" => 2,
-            _ => 1,
-        };
-        let mut fields: Vec<_> = fields.iter().collect();
-        fields.sort_by_key(|(field, _)| rank(field));
-        let fields: Vec<_> = fields
-            .iter()
-            .map(|(field, value)| format!("{field} = {value}"))
-            .collect();
-        match &*fields.join(", ") {
-            "" => format!("{} = {{}}", self.name),
-            fields => format!("{} = {{ {fields} }}", self.name),
-        }
-    }
-}
-
-/// Visits every string that selects a node by its role. No other value looks like one.
-fn for_each_role(value: &mut Value, visit: &mut impl FnMut(&mut String, NodeSelector)) {
-    for_each_text(value, &mut |text| {
-        let role = NodeSelector::parse(text).ok();
-        if let Some(role) = role.filter(NodeSelector::is_role) {
-            visit(text, role);
-        }
-    });
-}
-
-/// Visits every string.
-fn for_each_text(value: &mut Value, visit: &mut impl FnMut(&mut String)) {
-    match value {
-        Value::String(text) => visit(text),
-        Value::Array(values) => {
-            let values = values.iter_mut();
-            values.for_each(|value| for_each_text(value, visit));
-        }
-        Value::Table(fields) => {
-            let fields = fields.iter_mut();
-            fields.for_each(|(_, value)| for_each_text(value, visit));
-        }
-        Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) => {}
-    }
+enum Entry {
+    Step(TypedStep),
+    /// A drill lacks the streams of clients, so this step is written as a comment.
+    OnClientStream(TypedStep),
+    Comment(String),
 }
 
 impl ScenarioRecorder {
@@ -190,7 +62,7 @@ impl ScenarioRecorder {
         let recorder = Self {
             path: path.to_owned(),
             head: parts.head,
-            steps: Vec::new(),
+            entries: Vec::new(),
             expect: parts.expect,
             known,
             client_streams: Vec::new(),
@@ -200,7 +72,6 @@ impl ScenarioRecorder {
     }
 
     /// The file that it has started with.
-    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -227,19 +98,15 @@ impl ScenarioRecorder {
 
     /// Checks a step against the scenario so far.
     pub(crate) fn check_step(&self, step: &TypedStep) -> Result<Step, Diagnostic> {
-        let error = |message: String| Diagnostic {
-            path: PathBuf::from(step.text()),
-            position: None,
-            message,
-        };
+        let error = |message: String| Diagnostic::new(step.text(), message);
         let mut with_step = self.clone();
         with_step
             .known
             .client_streams
             .clone_from(&self.client_streams);
-        for text in &mut with_step.steps {
-            if let Some(earlier) = text.strip_prefix(ON_CLIENT_STREAM) {
-                *text = format!("{STEP}\n{}", earlier.replace("\n# ", "\n"));
+        for entry in &mut with_step.entries {
+            if let Entry::OnClientStream(earlier) = entry {
+                *entry = Entry::Step(earlier.clone());
             }
         }
         with_step.push(step);
@@ -255,37 +122,31 @@ impl ScenarioRecorder {
         self.client_streams = streams;
     }
 
-    /// Adds a step that has run. A drill lacks the streams of clients, so a step on one of them becomes a comment.
+    /// Adds a step that has run.
     pub(crate) fn push_repeatable(&mut self, step: &TypedStep) {
         self.push(step);
         if !self.client_streams.is_empty() && self.scenario().is_err() {
-            self.steps.pop();
-            self.steps.push(format!(
-                "{ON_CLIENT_STREAM}{}\n",
-                step.text().replace('\n', "\n# ")
-            ));
+            self.entries.pop();
+            self.entries.push(Entry::OnClientStream(step.clone()));
         }
     }
 
     /// Adds a step.
     pub fn push(&mut self, step: &TypedStep) {
-        self.steps.push(format!("{STEP}\n{}\n\n", step.text()));
+        self.entries.push(Entry::Step(step.clone()));
     }
 
     /// Adds the time that passed between two steps.
     pub fn push_pause(&mut self, time: Duration) {
         if time >= MIN_PAUSE {
             let tenths = time.as_millis().div_ceil(100);
-            let time = Value::from(format!("{}ms", tenths * 100));
-            self.push(&TypedStep::new("run", time));
+            self.push(&TypedStep::new("run", format!("{}ms", tenths * 100)));
         }
     }
 
     /// Adds a comment.
-    pub fn push_comment(&mut self, text: &str) {
-        for line in text.lines() {
-            self.steps.push(format!("# {line}\n"));
-        }
+    pub(crate) fn push_comment(&mut self, text: &str) {
+        self.entries.push(Entry::Comment(text.to_owned()));
     }
 
     /// Records on which nodes a stream started, unless the scenario says so. The first node is the leader.
@@ -294,20 +155,19 @@ impl ScenarioRecorder {
             let Some(fields) = table.strip_prefix(STREAM) else {
                 continue;
             };
-            let is_it = fields.parse::<Table>().is_ok_and(|fields| {
-                fields.get("name").and_then(Value::as_str) == Some(stream)
-                    && !fields.contains_key("nodes")
-            });
-            if is_it {
-                let nodes = Value::from(nodes.to_vec());
-                *table = format!("{STREAM}{}\nnodes = {nodes}\n\n", fields.trim_end());
+            let is_unplaced = parse_fields(fields)
+                .is_ok_and(|fields| fields["name"] == stream && fields["nodes"].is_null());
+            if is_unplaced {
+                let placed = Document::after(table).fields(&json!({ "nodes": nodes }));
+                *table = placed.paragraph().into_text();
                 return;
             }
         }
         // A defined stream may have no table yet. A second one is invalid.
         if self.known.definitions.is_some() {
-            let (name, nodes) = (Value::from(stream), Value::from(nodes.to_vec()));
-            (self.head).push(format!("\n{STREAM}\nname = {name}\nnodes = {nodes}\n\n"));
+            let table = json!({ "stream": [{ "name": stream, "nodes": nodes }] });
+            let table = Document::default().tables(&table).paragraph();
+            self.head.push(table.into_text());
             if self.scenario().is_err() {
                 self.head.pop();
             }
@@ -316,8 +176,17 @@ impl ScenarioRecorder {
 
     /// The text of the scenario file.
     pub fn text(&self) -> String {
-        let (head, steps) = (self.head.concat(), self.steps.concat());
-        format!("{}\n\n{steps}{}", head.trim_end(), self.expect)
+        let mut file = Document::after(&self.head.concat());
+        for entry in &self.entries {
+            file = match entry {
+                Entry::Step(step) => file.step(step),
+                Entry::OnClientStream(step) => {
+                    file.comment(&format!("On a stream of a client: {}", step.text()))
+                }
+                Entry::Comment(text) => file.comment(text),
+            };
+        }
+        file.paragraph().into_text() + &self.expect
     }
 
     /// Checks whether a drill can run it.
@@ -336,11 +205,6 @@ mod tests {
 
     fn push(recorder: &mut ScenarioRecorder, step: &str) {
         recorder.push(&TypedStep::parse(step).unwrap());
-    }
-
-    #[test]
-    fn a_short_step_names_its_node() {
-        assert_eq!(TypedStep::parse("kill = 'n2'").unwrap().nodes(), ["n2"]);
     }
 
     #[test]
@@ -400,17 +264,5 @@ mod tests {
         }
         let message = recorder.check().unwrap_err().to_string();
         assert!(message.contains("needs steps"), "{message}");
-    }
-
-    #[test]
-    fn roles_are_replaced_by_node_names() {
-        let step = "partition = { from = \"n1\", node = [\"leader of S\", \"victim\"] }";
-        let mut step = TypedStep::parse(step).unwrap();
-        assert_eq!(step.roles(), [NodeSelector::LeaderOf(String::from("S"))]);
-        step.replace_roles(|_| Some(String::from("n2")));
-        assert_eq!(
-            step.text(),
-            "partition = { node = [\"n2\", \"victim\"], from = \"n1\" }"
-        );
     }
 }

@@ -1,10 +1,12 @@
 //! What each place of a scenario file takes. It is read from the JSON schema, so a new field needs no entry here.
 
+use std::ops::RangeInclusive;
+
 use schemars::Schema;
 use serde_json::Value;
 
 #[derive(Debug)]
-pub(super) enum Shape {
+pub enum Shape {
     /// A value that the schema does not describe, such as a field of a stream configuration.
     Any,
     Flag,
@@ -26,20 +28,23 @@ pub(super) enum Shape {
 }
 
 #[derive(Debug)]
-pub(super) struct Field {
-    pub(super) name: String,
-    pub(super) shape: Shape,
-    pub(super) is_required: bool,
+pub struct Field {
+    pub name: String,
+    pub shape: Shape,
+    pub is_required: bool,
+    pub description: String,
+    /// The limits of a number.
+    pub range: Option<RangeInclusive<u64>>,
 }
 
 impl Shape {
-    pub(super) fn of(schema: &Schema) -> Self {
+    pub fn of(schema: &Schema) -> Self {
         let root = schema.as_value();
         SchemaReader { root }.shape(root)
     }
 
     /// The fields of a table, or the kinds of steps.
-    pub(super) fn fields(&self) -> &[Field] {
+    pub fn fields(&self) -> &[Field] {
         if let Self::Table(fields) | Self::Step(fields) = self {
             fields
         } else {
@@ -47,7 +52,7 @@ impl Shape {
         }
     }
 
-    pub(super) fn field(&self, name: &str) -> Option<&Field> {
+    pub fn field(&self, name: &str) -> Option<&Field> {
         self.fields().iter().find(|field| field.name == name)
     }
 
@@ -65,10 +70,13 @@ struct SchemaReader<'a> {
 }
 
 impl SchemaReader<'_> {
+    fn target(&self, schema: &Value) -> Option<&Value> {
+        let path = schema["$ref"].as_str()?.strip_prefix('#')?;
+        self.root.pointer(path)
+    }
+
     fn shape(&self, schema: &Value) -> Shape {
-        let reference = schema["$ref"].as_str();
-        if let Some(target) = reference.and_then(|path| self.root.pointer(path.strip_prefix('#')?))
-        {
+        if let Some(target) = self.target(schema) {
             return self.shape(target);
         }
         // The schema allows null for an optional field, which TOML can't express.
@@ -120,10 +128,18 @@ impl SchemaReader<'_> {
     fn fields(&self, table: &Value) -> Vec<Field> {
         let required = table["required"].as_array().map_or(&[][..], Vec::as_slice);
         let properties = table["properties"].as_object().into_iter().flatten();
-        let fields = properties.map(|(name, schema)| Field {
-            name: name.clone(),
-            shape: self.shape(schema),
-            is_required: required.iter().any(|field| field == name),
+        let fields = properties.map(|(name, schema)| {
+            // A step has the description of its type.
+            let description = schema["description"].as_str();
+            let description = description.or_else(|| self.target(schema)?["description"].as_str());
+            let limits = schema["minimum"].as_u64().zip(schema["maximum"].as_u64());
+            Field {
+                name: name.clone(),
+                shape: self.shape(schema),
+                is_required: required.iter().any(|field| field == name),
+                description: description.unwrap_or_default().to_owned(),
+                range: limits.map(|(min, max)| min..=max),
+            }
         });
         fields.collect()
     }

@@ -10,11 +10,12 @@ use toml::de::{DeTable, DeValue};
 use super::shape::Shape;
 use crate::steps::Step;
 
-static STEP: LazyLock<Shape> = LazyLock::new(|| Shape::of(&schema_for!(Step)));
+/// Has a field for each kind of step.
+pub static STEP_SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&schema_for!(Step)));
 
 /// The field that the short form of a step sets: its only required one, or else an optional `node`.
 pub(super) fn main_field(step: &str) -> Option<&'static str> {
-    let step = &STEP.field(step)?.shape;
+    let step = &STEP_SHAPE.field(step)?.shape;
     let required = step.fields().iter().filter(|field| field.is_required);
     let field = match *Vec::from_iter(required) {
         [only] => only,

@@ -76,8 +76,7 @@ pub enum Fault {
 
 impl Fault {
     /// Whether it acts through the `dependencies` of an application.
-    #[doc(hidden)]
-    pub fn needs_dependency(self) -> bool {
+    pub(crate) fn needs_dependency(self) -> bool {
         matches!(
             self,
             Self::CrashBeforeCall

@@ -12,7 +12,7 @@ use super::at::{At, Result};
 use super::config_file::ConfigFile;
 use super::release::{ReleaseSpec, ReleaseTable};
 use super::values::{ServerVersion, Size};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 
 const NODES: u64 = 3;
 const ACCOUNT: &str = "APP";
@@ -88,7 +88,6 @@ impl AccessSpec {
 pub struct ClusterSpec {
     pub(crate) access: AccessSpec,
     /// The server version of `drill run`, unless an option selects one.
-    #[doc(hidden)]
     pub default_server: Option<Version>,
     pub nodes: usize,
     /// The regions and their numbers of nodes. Most clusters have none.
@@ -280,12 +279,12 @@ impl ClusterSpec {
     }
 
     /// The number of nodes that can hold replicas of one stream. They are all in one region.
-    pub fn largest_region(&self) -> usize {
+    pub(crate) fn largest_region(&self) -> usize {
         let regions = self.regions.iter().map(|(_, nodes)| *nodes);
         regions.max().unwrap_or(self.nodes)
     }
 
-    pub fn node_names(&self) -> Vec<String> {
+    pub(crate) fn node_names(&self) -> Vec<String> {
         if self.regions.is_empty() {
             let numbers = 1..=self.nodes;
             return numbers

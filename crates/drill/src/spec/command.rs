@@ -21,9 +21,9 @@ const HOST_TOOLS: [&str; 9] = [
 #[serde(rename_all = "kebab-case")]
 pub enum HostTools {
     /// The tool runs.
-    #[default]
     Run,
     /// The call fails.
+    #[default]
     Refuse,
     /// The call succeeds, and does nothing.
     Skip,

@@ -4,8 +4,10 @@ use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::at::{At, Result};
+use super::notation::assignments;
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(
@@ -27,11 +29,8 @@ pub(crate) struct Exceptions {
     pub(crate) ports: Vec<u16>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Confinement {
-    /// As in the scenarios of earlier releases.
-    #[default]
-    Unset,
     Off,
     On(Exceptions),
     /// Like `On`, except that the scripts run unconfined where the kernel can't confine them.
@@ -39,9 +38,17 @@ pub(crate) enum Confinement {
 }
 
 impl Confinement {
-    pub(crate) fn resolve(entry: Option<&At<ConfineEntry>>) -> Result<Self> {
+    /// On Kubernetes, scripts need the API server, and the namespace restricts them instead.
+    pub(crate) fn resolve(
+        entry: Option<&At<ConfineEntry>>,
+        is_on_kubernetes: bool,
+    ) -> Result<Self> {
         let Some(entry) = entry else {
-            return Ok(Self::Unset);
+            return Ok(if is_on_kubernetes {
+                Self::Off
+            } else {
+                Self::On(Exceptions::default())
+            });
         };
         match &**entry {
             ConfineEntry::Switch(false) => Ok(Self::Off),
@@ -60,7 +67,7 @@ impl Confinement {
 
     pub(crate) fn exceptions(&self) -> Option<&Exceptions> {
         match self {
-            Self::Unset | Self::Off => None,
+            Self::Off => None,
             Self::On(exceptions) | Self::IfPossible(exceptions) => Some(exceptions),
         }
     }
@@ -78,14 +85,8 @@ impl Exceptions {
 
     /// Returns the line of a scenario that has these exceptions.
     pub(crate) fn to_line(&self) -> String {
-        let mut table = toml::Table::new();
-        if !self.write.is_empty() {
-            table.insert(String::from("write"), self.write.clone().into());
-        }
-        if !self.ports.is_empty() {
-            let ports = self.ports.iter().map(|port| i64::from(*port));
-            table.insert(String::from("ports"), ports.collect::<Vec<_>>().into());
-        }
-        format!("confine = {}", toml::Value::from(table))
+        let write = (!self.write.is_empty()).then_some(&self.write);
+        let ports = (!self.ports.is_empty()).then_some(&self.ports);
+        assignments(&json!({ "confine": { "ports": ports, "write": write } })).concat()
     }
 }

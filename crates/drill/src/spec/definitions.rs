@@ -12,10 +12,11 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::at::{At, Result};
-use lifeboat_archive::model::Digest;
-use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{files, is_valid_name};
-use lifeboat_engine::config_files::read_all;
+use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_archive::internal::{files, is_valid_name};
+use lifeboat_engine::internal::config_files::read_all;
 
 /// The copy of the definitions in the artifacts of a run. The scenario there uses it instead of its paths.
 pub(crate) const DEFINITIONS_COPY: &str = "scenario-definitions.json";
@@ -111,8 +112,8 @@ impl Definitions {
         }
         let mut all = Self {
             streams,
-            notes: saved.notes,
-            missing: saved.missing,
+            notes: saved.findings.texts(Kind::Information),
+            missing: saved.findings.texts(Kind::Incomplete),
             backups: BTreeMap::new(),
         };
         for path in saved.data_files {

@@ -4,7 +4,6 @@
 const RESERVED: [&str; 4] = ["NATS_", "LIFEBOAT_", "PATH", "HOME"];
 
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Dependency {
     /// The variable in which the application gets the address of the proxy.
     pub name: String,
@@ -13,7 +12,6 @@ pub struct Dependency {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum DependencyError {
     #[error("the name has to be that of a variable, such as DATABASE")]
     Name,

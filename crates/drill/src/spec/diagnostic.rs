@@ -29,6 +29,15 @@ impl fmt::Display for Diagnostic {
 impl std::error::Error for Diagnostic {}
 
 impl Diagnostic {
+    /// An error that concerns no line.
+    pub(crate) fn new(path: impl Into<PathBuf>, message: impl Into<String>) -> Self {
+        Self {
+            path: path.into(),
+            position: None,
+            message: message.into(),
+        }
+    }
+
     /// Adds the file and the position to an error.
     pub(crate) fn of(path: &Path, text: &str, error: SpecError) -> Self {
         let before = text.get(..error.span.start).unwrap_or(text);

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use lifeboat_engine::backup::IfExists;
+use lifeboat_engine::internal::backup::IfExists;
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -39,12 +39,12 @@ pub(crate) struct ExpectTable {
     recovery_time: Option<At<Time>>,
     /// Longest time without an acknowledged message
     write_outage: Option<Time>,
-    /// Most messages that are acknowledged after the fault, and then destroyed by the recovery [default: any]
-    max_destroyed: Option<u64>,
+    /// Most messages that are acknowledged after the fault, and then destroyed by the recovery: a number, or `any` [default: 0]
+    max_destroyed: Option<MaxDestroyed>,
     /// Which acknowledged messages consumers may deliver again: `after-backup`, or `any` [default: after-backup]
     #[serde(default)]
     repeats: Repeats,
-    /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams. On Kubernetes, the list can have `account NAME` [default: anything]
+    /// What may stay unchecked in a drill that passes: `nothing`, `anything`, or a list of streams. On Kubernetes, the list can have `account NAME` [default: nothing if a command restores]
     unchecked: Option<Unchecked>,
     /// Fewest acknowledged messages for a result; with 0, a drill without streams passes too [default: 100]
     #[schemars(range(min = 0, max = MAX_MIN_ACKNOWLEDGED))]
@@ -62,6 +62,20 @@ enum Repeats {
     #[default]
     AfterBackup,
     /// All.
+    Any,
+}
+
+/// How many messages a recovery may destroy.
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a number of messages, or `any`")]
+enum MaxDestroyed {
+    Messages(u64),
+    Word(AnyWord),
+}
+
+#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum AnyWord {
     Any,
 }
 
@@ -179,6 +193,8 @@ pub struct Expectations {
     pub(crate) allows_unhealthy: bool,
     /// Set if everything has to be checked but these streams.
     must_check_except: Option<Vec<String>>,
+    /// Whether the scenario accepts every gap in the checks.
+    allows_any_gap: bool,
     /// With fewer acknowledged messages the result is inconclusive.
     pub min_acknowledged: u64,
     pub known: Vec<KnownFailure>,
@@ -223,17 +239,17 @@ impl ExpectTable {
             lost,
             recovery_time: self.recovery_time.as_ref().map(|time| ***time),
             write_outage: self.write_outage.map(|time| *time),
-            max_destroyed: self.max_destroyed,
+            max_destroyed: self.limit_of_destruction(),
             delivery: self.delivery,
             is_ordered: self.ordered.as_deref() == Some(&true),
             allows_repeats: self.repeats == Repeats::Any
                 || self.delivery == Some(DeliveryGuarantee::AtLeastOnce),
             allows_unhealthy: self.healthy == Some(false),
-            must_check_except: match &self.unchecked {
-                None | Some(Unchecked::Word(UncheckedWord::Anything)) => None,
-                Some(Unchecked::Word(UncheckedWord::Nothing)) => Some(Vec::new()),
-                Some(Unchecked::Streams(names)) => Some(names.clone()),
-            },
+            must_check_except: self.allowed_gaps(effects),
+            allows_any_gap: matches!(
+                self.unchecked,
+                Some(Unchecked::Word(UncheckedWord::Anything))
+            ),
             min_acknowledged,
             known: self
                 .known
@@ -241,6 +257,27 @@ impl ExpectTable {
                 .flat_map(KnownFailureTable::for_each_range)
                 .collect(),
         })
+    }
+
+    /// Only `after-backup` excuses the loss of messages from after the fault, so the other scopes need no limit.
+    fn limit_of_destruction(&self) -> Option<u64> {
+        match self.max_destroyed {
+            Some(MaxDestroyed::Messages(messages)) => Some(messages),
+            Some(MaxDestroyed::Word(AnyWord::Any)) => None,
+            None => (*self.lost == LossScope::AfterBackup).then_some(0),
+        }
+    }
+
+    /// Returns the streams that may have gaps, unless all may.
+    fn allowed_gaps(&self, effects: &Effects) -> Option<Vec<String>> {
+        let has_unmarked_restore =
+            *self.lost == LossScope::AfterBackup && effects.runs_commands && !effects.restores;
+        match &self.unchecked {
+            Some(Unchecked::Word(UncheckedWord::Anything)) => None,
+            Some(Unchecked::Word(UncheckedWord::Nothing)) => Some(Vec::new()),
+            Some(Unchecked::Streams(names)) => Some(names.clone()),
+            None => (effects.restores_by_command || has_unmarked_restore).then(Vec::new),
+        }
     }
 }
 
@@ -254,6 +291,7 @@ impl Expectations {
                 .then_some(AccountFact::Service(ServiceFact::OrderExpected)),
             (self.min_acknowledged == 0).then_some(AccountFact::Service(ServiceFact::IdleAllowed)),
             (self.max_destroyed).map(|messages| AccountFact::MaxDestroyed { messages }),
+            (!self.allows_any_gap).then_some(AccountFact::EvidenceRequired),
             self.allows_repeats.then_some(AccountFact::RepeatsAllowed),
             self.allows_unhealthy
                 .then_some(AccountFact::UnhealthyAllowed),

@@ -17,6 +17,7 @@ mod existing_stream;
 mod expect;
 mod message_form;
 mod node_selector;
+pub mod notation;
 mod order_template;
 mod release;
 mod scope;
@@ -100,7 +101,6 @@ pub struct Setup {
 
 impl Setup {
     /// Returns the path of the user's build that stands for a version.
-    #[doc(hidden)]
     pub fn binary_of(&self, version: &semver::Version) -> Option<PathBuf> {
         let path = self
             .clusters()
@@ -131,7 +131,6 @@ impl Setup {
     }
 
     /// The commands of the steps and the applications.
-    #[doc(hidden)]
     pub fn commands(&self) -> Vec<CommandSpec> {
         self.step_commands
             .iter()
@@ -140,16 +139,7 @@ impl Setup {
             .collect()
     }
 
-    /// Whether its steps have scripts that could be confined, and the scenario says nothing about that.
-    #[doc(hidden)]
-    pub fn lacks_confinement(&self) -> bool {
-        self.confinement == Confinement::Unset
-            && !self.step_commands.is_empty()
-            && !self.is_on_kubernetes()
-    }
-
     /// Lets its scripts run unconfined if the kernel can't confine them.
-    #[doc(hidden)]
     pub fn allow_unconfined(&mut self) {
         if let Confinement::On(exceptions) = &self.confinement {
             self.confinement = Confinement::IfPossible(exceptions.clone());
@@ -162,13 +152,12 @@ impl Setup {
     }
 
     /// Whether it runs on a Helm release.
-    #[doc(hidden)]
     pub fn is_on_kubernetes(&self) -> bool {
         self.cluster.release.is_some()
     }
 
     /// Whether leaf nodes connect the clusters, because a stream has its standby in the recovery cluster.
-    pub fn has_leaf_nodes(&self) -> bool {
+    pub(crate) fn has_leaf_nodes(&self) -> bool {
         self.streams.iter().any(|stream| stream.has_standby)
     }
 }

@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::fmt;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::value::SeqAccessDeserializer;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 
 const META_LEADER: &str = "meta leader";
 
@@ -130,12 +131,8 @@ impl<'de> Deserialize<'de> for Nodes {
                 Ok(Nodes(vec![node]))
             }
 
-            fn visit_seq<A: SeqAccess<'de>>(self, mut nodes: A) -> Result<Nodes, A::Error> {
-                let mut selectors = Vec::new();
-                while let Some(node) = nodes.next_element()? {
-                    selectors.push(node);
-                }
-                Ok(Nodes(selectors))
+            fn visit_seq<A: SeqAccess<'de>>(self, nodes: A) -> Result<Nodes, A::Error> {
+                Vec::deserialize(SeqAccessDeserializer::new(nodes)).map(Nodes)
             }
         }
 

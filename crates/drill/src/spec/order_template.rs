@@ -4,7 +4,6 @@
 const ALPHABET: &[u8] = b"bcdfghjkmnpqrstvwxz";
 
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct OrderTemplate {
     subject: String,
     payload: String,
@@ -26,7 +25,6 @@ pub(crate) struct Order {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
 pub enum TemplateError {
     #[error(
         "the subject needs words between dots, without spaces or wildcards, such as orders.new"

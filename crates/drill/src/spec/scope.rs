@@ -26,13 +26,15 @@ use super::node_selector::{NodeSelector, Nodes};
 use super::stream::{StreamSpec, choose_subjects, example_subject, subjects_of};
 use super::stream_config::{Config, Place, add_retention, check_evicts_nothing, config_fields};
 use crate::model::StreamSource;
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 
 /// What all steps of a scenario do together.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Effects {
     pub injects_faults: bool,
     pub restores: bool,
+    /// Whether a command is marked with `restores`.
+    pub restores_by_command: bool,
     pub runs_commands: bool,
     pub needs_repository: bool,
     pub rolls_back: bool,

@@ -6,8 +6,10 @@ use serde_json::{Map, Value};
 
 use super::at::{At, Result};
 use crate::model::StreamSource;
-use lifeboat_archive::model::config::{ConfigKind, FieldType};
-use lifeboat_archive::model::{Retention, SizeUnits, SubjectPattern, did_you_mean, parse_size};
+use lifeboat_archive::internal::model::config::{ConfigKind, FieldType};
+use lifeboat_archive::internal::model::{
+    Retention, SizeUnits, SubjectPattern, did_you_mean, parse_size,
+};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;

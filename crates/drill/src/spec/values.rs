@@ -12,7 +12,7 @@ use semver::Version;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use lifeboat_archive::model::{self, SizeUnits, did_you_mean};
+use lifeboat_archive::internal::model::{self, SizeUnits, did_you_mean};
 
 /// Implements a value that is read from a string, with its JSON schema.
 macro_rules! from_string {

@@ -66,7 +66,7 @@ impl Action for AddNode {
         context.apps.lead_to(&cluster.nodes())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        plan.add_node().map(|()| String::from("{}"))
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
+        plan.add_node().map(|()| json!({}))
     }
 }

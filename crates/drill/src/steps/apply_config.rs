@@ -3,7 +3,8 @@
 use serde_json::Map;
 
 use super::prelude::*;
-use lifeboat_engine::config_files::{Action as PlanAction, Plan, apply, read};
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_engine::internal::config_files::{Action as PlanAction, Plan, apply, read};
 
 /// Create the streams and consumers of saved configurations that do not exist
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -45,6 +46,9 @@ impl Action for ApplyConfig {
             Plan::make(&connection, &saved, false).await
         };
         let plan = plan.map_err(failed)?;
+        if let Some(harm) = plan.findings.texts(Kind::Harm).first() {
+            return Err(failed(harm));
+        }
         for step in &plan.steps {
             if let (Some(name), Some(stream_sequence)) = (&step.consumer, step.after) {
                 context.record(Event::ConsumerRecreated {
@@ -60,7 +64,7 @@ impl Action for ApplyConfig {
             (context.intent.lock()).begin_restore(&step.stream, &self.from, Map::new());
         }
         let applied = apply(&connection, &plan, &|_| {}).await.map_err(failed)?;
-        if let Some(problem) = applied.rejected.first().or(applied.missing.first()) {
+        if let Some(problem) = applied.findings.iter().next() {
             return Err(failed(problem));
         }
         for step in created {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::prelude::*;
 use crate::environment::ProgressChecker;
-use lifeboat_engine::backup::{BackupOptions, back_up_stream};
+use lifeboat_engine::internal::backup::{BackupOptions, back_up_stream};
 
 /// Back up a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::prelude::*;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions, BackupSummary, back_up_account};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::{
+    AccountOptions, BackupOptions, BackupSummary, back_up_account,
+};
 
 /// Number of streams that are transferred in parallel.
 pub(super) const JOBS: usize = 4;

@@ -2,7 +2,7 @@
 
 use super::backup_account::record_streams;
 use super::prelude::*;
-use lifeboat_engine::system::{SystemOptions, back_up_system};
+use lifeboat_engine::internal::system::{SystemOptions, back_up_system};
 
 /// Back up the streams of all accounts, and in operator mode their JWTs
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -54,10 +54,10 @@ impl Action for Bandwidth {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_peers()?;
         let node = plan.pick(PlannedState::Running)?;
         let rate = plan.choose(&["256KiB", "2MiB"]);
-        Some(format!(r#"{{ node = "{node}", to = "{rate}" }}"#))
+        Some(json!({ "node": node, "to": rate }))
     }
 }

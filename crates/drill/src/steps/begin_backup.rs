@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::prelude::*;
 use crate::environment::{Transfer, TransferResult};
-use lifeboat_engine::backup::{BackupOptions, back_up_stream};
-use lifeboat_engine::jetstream::SnapshotOptions;
+use lifeboat_engine::internal::backup::{BackupOptions, back_up_stream};
+use lifeboat_engine::internal::jetstream::SnapshotOptions;
 
 /// The chunk size of slow transfers. Together with latency it decides how long they take.
 pub(super) const SLOW_CHUNK: usize = 16 << 10;
@@ -57,12 +57,10 @@ impl Action for BeginBackup {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let backup = plan.name_backup()?;
         plan.begin_transfer(&backup, "end_backup");
         let stream = ClusterPlan::STREAM;
-        Some(format!(
-            r#"{{ stream = "{stream}", as = "{backup}", slow = true }}"#
-        ))
+        Some(json!({ "stream": stream, "as": backup, "slow": true }))
     }
 }

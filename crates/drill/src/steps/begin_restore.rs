@@ -5,8 +5,8 @@ use super::prelude::*;
 use super::restore::{changed_fields, check_changes, write_changes};
 use crate::environment::{NamedBackup, Transfer, TransferResult, restore_options};
 use crate::spec::{Config, ExistingStream, fields_of};
-use lifeboat_engine::backup::restore_stream;
-use lifeboat_engine::jetstream::RestoreTuning;
+use lifeboat_engine::internal::backup::restore_stream;
+use lifeboat_engine::internal::jetstream::RestoreTuning;
 
 /// Start a restore that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -60,12 +60,12 @@ impl Action for BeginRestore {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let backup = plan.back_up()?;
         let stream = ClusterPlan::STREAM;
-        let deleted = plan.add("delete_stream", format!(r#"{{ stream = "{stream}" }}"#));
+        let deleted = plan.add("delete_stream", json!({ "stream": stream }));
         plan.need_each_other(deleted);
         plan.begin_transfer(&backup, "end_restore");
-        Some(format!(r#"{{ backup = "{backup}", slow = true }}"#))
+        Some(json!({ "backup": backup, "slow": true }))
     }
 }

@@ -7,12 +7,11 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use lifeboat_wait::{Probe, until};
-use serde_json::{Value, json};
 
 use super::prelude::*;
 use crate::environment::{connect, set_field, upstream_in_first_cluster};
-use lifeboat_archive::model::{StoredMessage, count};
-use lifeboat_engine::jetstream::{Connection, RequestError};
+use lifeboat_archive::internal::model::{StoredMessage, count};
+use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 const CONCURRENT_READS: usize = 64;
 /// Until the servers of a returned region have caught up with the meta group, its stream still has the subjects.

@@ -217,7 +217,7 @@ impl Action for Corrupt {
         Some(self.description())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_durable()?;
         let node = plan.pick_any()?;
         let mut choices = DRAWN_ALWAYS.to_vec();
@@ -233,14 +233,8 @@ impl Action for Corrupt {
         } else {
             plan.damage(&node)?;
         }
-        let stream = if what.starts_with("meta") {
-            String::new()
-        } else {
-            format!(r#", stream = "{}""#, ClusterPlan::STREAM)
-        };
-        Some(format!(
-            r#"{{ node = "{node}"{stream}, what = "{what}", how = "{how}" }}"#
-        ))
+        let stream = (!what.starts_with("meta")).then_some(ClusterPlan::STREAM);
+        Some(json!({ "node": node, "stream": stream, "what": what, "how": how }))
     }
 }
 

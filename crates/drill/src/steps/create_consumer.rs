@@ -74,17 +74,15 @@ impl Action for CreateConsumer {
         Some(Vec::from_iter(["create_consumer"].into_iter().chain(kinds)).join(" "))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let stream = ClusterPlan::STREAM;
         if plan.choose(&[true, false])
             && let Some(name) = plan.set_consumer_exists(true)
         {
-            return Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#));
+            return Some(json!({ "stream": stream, "consumer": name }));
         }
         let step = plan.steps().len();
-        let (name, fields) = plan.require_subjects()?.add_consumer(Some(step))?;
-        Some(format!(
-            r#"{{ stream = "{stream}", consumer = "{name}", config = {{ {fields} }} }}"#
-        ))
+        let (name, config) = plan.require_subjects()?.add_consumer(Some(step))?;
+        Some(json!({ "stream": stream, "consumer": name, "config": config }))
     }
 }

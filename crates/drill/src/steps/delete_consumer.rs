@@ -53,9 +53,9 @@ impl Action for DeleteConsumer {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let stream = ClusterPlan::STREAM;
         let name = plan.set_consumer_exists(false)?;
-        Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#))
+        Some(json!({ "stream": stream, "consumer": name }))
     }
 }

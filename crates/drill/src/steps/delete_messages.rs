@@ -8,7 +8,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
 use crate::environment::provoke_refusal;
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::jetstream::Connection;
 
 const MAX_EVERY: u64 = 10_000_000;
 const CONCURRENT_DELETES: usize = 32;
@@ -94,13 +94,10 @@ impl Action for DeleteMessages {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_quorum()?;
         let every = plan.choose(&[2, 7, 50]);
-        Some(format!(
-            r#"{{ stream = "{}", every = {every} }}"#,
-            ClusterPlan::STREAM
-        ))
+        Some(json!({ "stream": ClusterPlan::STREAM, "every": every }))
     }
 }
 

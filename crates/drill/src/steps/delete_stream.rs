@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::history::Presence;
-use lifeboat_engine::backup;
+use lifeboat_engine::internal::backup;
 
 /// Delete a stream, and wait until it is gone
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -1,6 +1,6 @@
 //! Places orders through the interface of a service.
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 use super::prelude::*;
 use crate::spec::check_command;

@@ -35,8 +35,8 @@ impl Action for EndRestore {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let backup = plan.end_transfer("end_restore")?;
-        Some(format!(r#"{{ backup = "{backup}" }}"#))
+        Some(json!({ "backup": backup }))
     }
 }

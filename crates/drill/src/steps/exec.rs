@@ -5,13 +5,13 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
+use crate::access::mask_secrets;
 use crate::environment::{Launch, RunningCommand};
 use crate::history::{AccountFact, Clue, CommandRecord};
 use crate::spec::Confinement;
 use crate::spec::{CommandSpec, HostTools};
 
 /// The start of the commands that earlier releases have generated. It hides the user's Kubernetes cluster.
-#[doc(hidden)]
 pub const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";
 /// How long a command may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const KEPT_LINES: usize = 5;
 /// Run a shell command, such as a script of a runbook
 ///
 /// It runs in the directory of the scenario. `NATS_URL` and the contexts of the `nats` CLI lead to the cluster of the drill.
-/// Without `confine`, a fixed path or host name still reaches the real one. An exit code other than 0 fails the drill.
+/// With `confine = false`, a fixed path or host name still reaches the real one. An exit code other than 0 fails the drill.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Exec {
@@ -45,7 +45,7 @@ pub struct Exec {
     fails: bool,
     /// User of `config` or `credentials`, whose login the command gets [default: the drill's own]
     user: Option<String>,
-    /// What happens to calls of `docker`, `podman`, `systemctl`, `kubectl`, `helm`, `ssh` and `sudo` [default: run]
+    /// What happens to calls of `docker`, `podman`, `systemctl`, `kubectl`, `helm`, `ssh` and `sudo` [default: refuse]
     #[serde(default)]
     host_tools: HostTools,
 }
@@ -134,7 +134,7 @@ impl Exec {
     }
 
     fn on_one_line(&self) -> String {
-        let command = self.command.trim().trim_start_matches(NO_KUBERNETES);
+        let command = mask_secrets(self.command.trim().trim_start_matches(NO_KUBERNETES));
         Vec::from_iter(command.trim().lines().map(str::trim)).join(" ⏎ ")
     }
 
@@ -217,7 +217,7 @@ impl Exec {
                 "it names servers outside of the drill; let it prefer the drill's address, as in `${NATS_URL:-tls://prod:4222}`",
             )),
             (Clue::HiddenTool { name }, HostTools::Refuse) => Some(format!(
-                "it calls `{name}`, which would reach your own servers; set `host_tools = \"skip\"` to leave such calls out"
+                "it calls `{name}`, which would reach your own servers; set `host_tools = \"skip\"` to leave such calls out, or `\"run\"` if they can do no harm"
             )),
             (Clue::HiddenTool { name }, HostTools::Skip) if is_idle => Some(format!(
                 "it never connected, and can depend on the skipped `{name}`; move its NATS commands into a script of their own"

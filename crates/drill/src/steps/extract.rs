@@ -7,7 +7,7 @@ use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::NamedBackup;
-use lifeboat_archive::offline::{self, BackupFiles, ExtractOptions};
+use lifeboat_archive::internal::offline::{self, BackupFiles, ExtractOptions};
 
 /// Extract a backup into the store of a stopped server
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, pause_for, until};
-use serde_json::{Map, Value, json};
+use serde_json::Map;
 
 use super::prelude::*;
 use super::promote::set_role;
 use super::release_subjects::unused_subject;
 use crate::environment::set_field;
-use lifeboat_engine::backup::delete_stream;
-use lifeboat_engine::jetstream::{Connection, RequestError};
+use lifeboat_engine::internal::backup::delete_stream;
+use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 /// A publish that began before the subjects were taken away is stored within that time.
 const STORED_WITHIN: Duration = Duration::from_secs(1);

@@ -30,8 +30,8 @@ impl Action for FreeDisk {
         node.free_disk().await.map_err(not_run)
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.break_disk("fill_disk")?;
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

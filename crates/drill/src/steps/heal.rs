@@ -49,7 +49,7 @@ impl Action for Heal {
         path.heal().await.map_err(not_run)
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        plan.heal().then(|| String::from("{}"))
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
+        plan.heal().then(|| json!({}))
     }
 }

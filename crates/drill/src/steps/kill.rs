@@ -52,9 +52,9 @@ impl Action for Kill {
         self.wipe.then(|| String::from("wipe"))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick_to_stop()?;
         plan.set_state(&node, PlannedState::Stopped);
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

@@ -50,9 +50,9 @@ impl Action for KillAll {
             .await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.pick_to_stop()?;
         plan.stop_all();
-        Some(String::from("{}"))
+        Some(json!({}))
     }
 }

@@ -44,11 +44,11 @@ impl Action for LameDuck {
         (context.inject_fault("lame duck", &self.node, self.name.as_deref(), inject)).await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick_to_stop()?;
         plan.set_state(&node, PlannedState::Stopped);
         // Servers give up their leaderships at once, and close their stores about a second later.
         let limit = plan.choose(&["10ms", "300ms", "1010ms"]);
-        Some(format!(r#"{{ node = "{node}", kill_after = "{limit}" }}"#))
+        Some(json!({ "node": node, "kill_after": limit }))
     }
 }

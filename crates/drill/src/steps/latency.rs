@@ -62,10 +62,10 @@ impl Action for Latency {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_peers()?;
         let node = plan.pick(PlannedState::Running)?;
         let delay = plan.choose(&["5ms", "20ms", "100ms"]);
-        Some(format!(r#"{{ node = "{node}", by = "{delay}" }}"#))
+        Some(json!({ "node": node, "by": delay }))
     }
 }

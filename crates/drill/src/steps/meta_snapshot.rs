@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::Value;
 
 use super::prelude::*;
 
@@ -53,10 +52,10 @@ impl Action for MetaSnapshot {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_peers()?;
         plan.require_quorum()?;
-        Some(String::from("{}"))
+        Some(json!({}))
     }
 }
 

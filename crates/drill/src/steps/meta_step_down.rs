@@ -25,9 +25,9 @@ impl Action for MetaStepDown {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_peers()?;
         plan.require_quorum()?;
-        Some(String::from("{}"))
+        Some(json!({}))
     }
 }

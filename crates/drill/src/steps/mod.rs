@@ -8,6 +8,7 @@ use std::fmt;
 use lifeboat_harness::Capability;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::environment::{DrillContext, Outcome};
 use crate::spec::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
@@ -48,7 +49,7 @@ pub(crate) trait Action: fmt::Display {
 
     /// Draws a random step for `drill explore`, as its value in a scenario file, and records its effects in the plan.
     /// Returns `None` if the step makes no sense at this point.
-    fn draw(_plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(_plan: &mut ClusterPlan) -> Option<Value> {
         None
     }
 }
@@ -65,18 +66,16 @@ pub struct StepKind {
     /// How often explorations draw it: see `Action::WEIGHT`.
     pub weight: usize,
     /// Draws a random step: see `Action::draw`.
-    pub draw: fn(&mut ClusterPlan) -> Option<String>,
+    pub draw: fn(&mut ClusterPlan) -> Option<Value>,
 }
 
 impl StepKind {
     /// Whether it works only in a scenario with `[kubernetes]`.
-    #[doc(hidden)]
     pub fn needs_kubernetes(&self) -> bool {
         RELEASE_STEPS.contains(&self.name)
     }
 
     /// Whether it works in a scenario with `[kubernetes]`.
-    #[doc(hidden)]
     pub fn works_on_kubernetes(&self) -> bool {
         self.needs_kubernetes() || SHARED_STEPS.contains(&self.name)
     }

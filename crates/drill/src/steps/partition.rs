@@ -76,18 +76,18 @@ impl Action for Partition {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_peers()?;
         let node = plan.pick_reachable()?;
         plan.cut(&node);
-        let more = plan.choose(&[
-            "",
-            "",
-            r#", direction = "out""#,
-            r#", direction = "in""#,
-            ", clients = true",
+        let (direction, clients) = plan.choose(&[
+            (None, None),
+            (None, None),
+            (Some("out"), None),
+            (Some("in"), None),
+            (None, Some(true)),
         ]);
-        Some(format!(r#"{{ node = "{node}"{more} }}"#))
+        Some(json!({ "node": node, "direction": direction, "clients": clients }))
     }
 }
 

@@ -34,9 +34,9 @@ impl Action for Pause {
             .await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick(PlannedState::Running)?;
         plan.set_state(&node, PlannedState::Paused);
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

@@ -33,8 +33,8 @@ impl Action for PeerRemove {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.remove_node()?;
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

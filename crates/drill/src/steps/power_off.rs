@@ -71,17 +71,17 @@ impl Action for PowerOff {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick_to_stop()?;
         // Only a damaged disk may lose something. For the other variants, the servers sync every write.
         match plan.choose(&["all", "running", "damaged"]) {
             "all" => {
                 plan.stop_all();
-                return Some(String::from("{}"));
+                return Some(json!({}));
             }
             "running" => plan.set_state(&node, PlannedState::Stopped),
             _ => plan.damage(&node)?,
         }
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

@@ -6,14 +6,14 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::{Map, Value, json};
+use serde_json::Map;
 
 use super::prelude::*;
 use super::release_subjects::unused_subject;
 use crate::environment::{change_stream, change_unavailable_stream, set_field};
 use crate::history::STANDBY;
 use crate::spec::StreamSpec;
-use lifeboat_engine::jetstream::{Connection, StreamState};
+use lifeboat_engine::internal::jetstream::{Connection, StreamState};
 
 /// Promote a mirror, or the standby of a stream: it takes over the subjects of its upstream, which may be unavailable
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

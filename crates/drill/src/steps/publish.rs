@@ -9,9 +9,10 @@ use tokio::time::timeout;
 
 use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
+use crate::spec::notation::merge;
 use crate::spec::{Config, MessageForm, PublishMode};
-use lifeboat_archive::model::count;
-use lifeboat_engine::jetstream::OutgoingMessage;
+use lifeboat_archive::internal::model::count;
+use lifeboat_engine::internal::jetstream::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;
 const WITHIN: Duration = Duration::from_secs(120);
@@ -152,46 +153,42 @@ impl Action for Publish {
         (!self.headers.is_empty()).then(|| format!("publish {}", self.header_names()))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_quorum()?;
         plan.acknowledge();
         if plan.subjects.is_some() {
             return draw_with_subject(plan);
         }
         let messages = plan.choose(&[50, 300, 1000]);
-        Some(format!(
-            r#"{{ stream = "{}", messages = {messages} }}"#,
-            ClusterPlan::STREAM
-        ))
+        Some(json!({ "stream": ClusterPlan::STREAM, "messages": messages }))
     }
 }
 
-fn draw_with_subject(plan: &mut ClusterPlan) -> Option<String> {
+fn draw_with_subject(plan: &mut ClusterPlan) -> Option<Value> {
     let subjects = plan.require_subjects()?;
-    let subject = format!(r#", subject = "{}""#, subjects.subject());
+    let subject = subjects.subject();
     let mut kinds = vec![
-        "messages = 1",
-        "messages = 3",
-        "messages = 10",
-        "messages = 30",
-        "messages = 100",
-        "messages = 4, compare_and_set = true",
-        r#"messages = 2, headers = { Nats-Expected-Stream = "ORDERS" }"#,
+        json!({ "messages": 1 }),
+        json!({ "messages": 3 }),
+        json!({ "messages": 10 }),
+        json!({ "messages": 30 }),
+        json!({ "messages": 100 }),
+        json!({ "messages": 4, "compare_and_set": true }),
+        json!({ "messages": 2, "headers": { "Nats-Expected-Stream": ClusterPlan::STREAM } }),
     ];
     if subjects.allows_rollups {
         kinds.extend([
-            r#"messages = 1, headers = { Nats-Rollup = "sub" }"#,
-            r#"messages = 3, headers = { Nats-Rollup = "sub" }"#,
-            r#"messages = 1, headers = { Nats-Rollup = "all" }"#,
+            json!({ "messages": 1, "headers": { "Nats-Rollup": "sub" } }),
+            json!({ "messages": 3, "headers": { "Nats-Rollup": "sub" } }),
+            json!({ "messages": 1, "headers": { "Nats-Rollup": "all" } }),
         ]);
     }
     let kind = plan.choose(&kinds);
     // Without a subject, each filter gets messages.
-    let subject = plan.choose(&[subject.as_str(), &subject, &subject, ""]);
-    Some(format!(
-        r#"{{ stream = "{}"{subject}, {kind} }}"#,
-        ClusterPlan::STREAM
-    ))
+    let subject = plan.choose(&[true, true, true, false]).then_some(subject);
+    let mut step = json!({ "stream": ClusterPlan::STREAM, "subject": subject });
+    merge(&mut step, kind);
+    Some(step)
 }
 
 /// Publishes the first acknowledged messages again, as a client does whose acknowledgements were lost.

@@ -6,8 +6,8 @@ use super::prelude::*;
 use crate::environment::provoke_refusal;
 use crate::history::{AppRemoval, ClientEvent};
 use crate::model::StreamSource;
-use lifeboat_archive::model::SubjectPattern;
-use lifeboat_engine::jetstream::{Connection, RequestError, read_messages};
+use lifeboat_archive::internal::model::SubjectPattern;
+use lifeboat_engine::internal::jetstream::{Connection, RequestError, read_messages};
 
 const MAX_KEPT: u64 = 10_000_000;
 
@@ -130,19 +130,16 @@ impl Action for Purge {
         self.subject.as_ref().map(|_| String::from("purge subject"))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_quorum()?;
         if let Some(subjects) = &mut plan.subjects {
-            let filter = format!(r#", subject = "{}""#, subjects.filter());
-            let filter = plan.choose(&[filter.as_str(), &filter, ""]);
-            let keep = plan.choose(&["", "", ", keep = 1", ", keep = 5"]);
-            return Some(format!(
-                r#"{{ stream = "{}"{filter}{keep} }}"#,
-                ClusterPlan::STREAM
-            ));
+            let filter = subjects.filter();
+            let filter = plan.choose(&[true, true, false]).then_some(filter);
+            let keep = plan.choose(&[None, None, Some(1), Some(5)]);
+            return Some(json!({ "stream": ClusterPlan::STREAM, "subject": filter, "keep": keep }));
         }
-        let keep = plan.choose(&["", ", keep = 100"]);
-        Some(format!(r#"{{ stream = "{}"{keep} }}"#, ClusterPlan::STREAM))
+        let keep = plan.choose(&[None, Some(100)]);
+        Some(json!({ "stream": ClusterPlan::STREAM, "keep": keep }))
     }
 }
 

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use lifeboat_engine::jetstream::{Connection, RequestError};
-use serde_json::json;
+use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 use tokio::time::timeout;
 
 use super::prelude::*;

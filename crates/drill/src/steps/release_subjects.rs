@@ -1,7 +1,5 @@
 //! Takes the subjects away from a returned stream.
 
-use serde_json::json;
-
 use super::prelude::*;
 use crate::environment::{connect, set_field};
 

@@ -51,8 +51,8 @@ impl Action for RenameNode {
             .await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let (node, to) = plan.rename_node()?;
-        Some(format!(r#"{{ node = "{node}", to = "{to}" }}"#))
+        Some(json!({ "node": node, "to": to }))
     }
 }

@@ -30,13 +30,13 @@ impl Action for RepairDisk {
         repair(context, &context.node(&self.node).await?).await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let fault = plan.choose(&["fail_disk", "slow_disk"]);
         if fault == "slow_disk" {
             (Runtime::Process.check_capability(Capability::SlowDisk)).ok()?;
         }
         let node = plan.break_disk(fault)?;
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }
 

@@ -1,11 +1,11 @@
 //! Restores a stream.
 
-use serde_json::{Map, Value};
+use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::{NamedBackup, ProgressChecker, restore_options};
 use crate::spec::{Config, ExistingStream, MAX_REPLICAS, Place, config_fields, fields_of};
-use lifeboat_engine::backup::restore_stream;
+use lifeboat_engine::internal::backup::restore_stream;
 
 /// Restore a stream from a backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -68,11 +68,9 @@ impl Action for Restore {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let backup = plan.back_up()?;
-        Some(format!(
-            r#"{{ backup = "{backup}", if_exists = "replace" }}"#
-        ))
+        Some(json!({ "backup": backup, "if_exists": "replace" }))
     }
 }
 

@@ -6,8 +6,8 @@ use super::backup_account::JOBS;
 use super::prelude::*;
 use crate::environment::restore_options;
 use crate::spec::ExistingStream;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::{
     AccountRestoreOptions, Action as RestoreAction, plan_account, restore_account,
 };
 

@@ -6,9 +6,9 @@ use serde_json::Map;
 
 use super::prelude::*;
 use crate::spec::ExistingStream;
-use lifeboat_archive::offline::SystemFiles;
-use lifeboat_engine::backup::Action as RestoreAction;
-use lifeboat_engine::system::{SystemRestoreOptions, plan_system, restore_system};
+use lifeboat_archive::internal::offline::SystemFiles;
+use lifeboat_engine::internal::backup::Action as RestoreAction;
+use lifeboat_engine::internal::system::{SystemRestoreOptions, plan_system, restore_system};
 
 /// How long the clients of the drill may take to log in, after servers have rejected them for a while.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);

@@ -26,9 +26,9 @@ impl Action for Resume {
         node.resume().await.map_err(not_run)
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick(PlannedState::Paused)?;
         plan.set_state(&node, PlannedState::Running);
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

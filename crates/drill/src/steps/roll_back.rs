@@ -79,16 +79,13 @@ impl Action for RollBack {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick(PlannedState::Running)?;
         let copy = format!("copy{}", plan.steps().len());
-        let copied = plan.add(
-            "copy_disk",
-            format!(r#"{{ node = "{node}", as = "{copy}" }}"#),
-        );
+        let copied = plan.add("copy_disk", json!({ "node": node, "as": copy }));
         plan.damage(&node)?;
         plan.need(copied);
-        Some(format!(r#"{{ node = "{node}", to = "{copy}" }}"#))
+        Some(json!({ "node": node, "to": copy }))
     }
 }
 

@@ -26,11 +26,11 @@ impl Action for Run {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let time = match plan.subjects {
             Some(_) => plan.choose(&["200ms", "700ms"]),
             None => plan.choose(&["200ms", "1s", "3s", "6s"]),
         };
-        Some(format!(r#""{time}""#))
+        Some(json!(time))
     }
 }

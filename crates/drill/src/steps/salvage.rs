@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::store_keys;
-use lifeboat_archive::offline::{self, BackupFiles, SalvageOptions};
+use lifeboat_archive::internal::offline::{self, BackupFiles, SalvageOptions};
 use lifeboat_harness::{NodeState, StoreArea};
 
 /// Save the intact messages of a stream from the disks of stopped nodes as a backup

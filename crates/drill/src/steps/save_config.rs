@@ -4,9 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::prelude::*;
-use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{Consumer, Level, Scan};
-use lifeboat_engine::config_files::{SaveOptions, save};
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_archive::internal::{Consumer, Level, Scan};
+use lifeboat_engine::internal::config_files::{SaveOptions, save};
 
 /// Save the configurations of all streams and consumers as files
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -56,7 +57,7 @@ impl Action for SaveConfig {
         };
         let saved = save(&connection, &target, &options, Arc::new(())).await;
         let saved = saved.map_err(failed)?;
-        if let Some(lack) = saved.missing.first() {
+        if let Some(lack) = saved.findings.texts(Kind::Incomplete).first() {
             return Err(failed(lack));
         }
         context.intent.lock().save(&self.name);

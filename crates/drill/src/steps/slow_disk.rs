@@ -45,9 +45,9 @@ impl Action for SlowDisk {
     }
 
     /// Later steps meet the slow disk. A stall would make most of them time out, so `repair_disk` draws those.
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_durable()?;
         let node = plan.pick(PlannedState::Running)?;
-        Some(format!(r#"{{ node = "{node}", to = "2MiB" }}"#))
+        Some(json!({ "node": node, "to": "2MiB" }))
     }
 }

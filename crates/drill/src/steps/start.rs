@@ -27,9 +27,9 @@ impl Action for Start {
         started.map_err(|error| context.start_error(error))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick(PlannedState::Stopped)?;
         plan.set_state(&node, PlannedState::Running);
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

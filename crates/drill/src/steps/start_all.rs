@@ -65,9 +65,9 @@ impl Action for StartAll {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.pick(PlannedState::Stopped)?;
         plan.start_stopped();
-        Some(String::from("{}"))
+        Some(json!({}))
     }
 }

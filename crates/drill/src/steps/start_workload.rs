@@ -27,8 +27,8 @@ impl Action for StartWorkload {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let were_stopped = std::mem::take(&mut plan.require_subjects()?.are_consumers_stopped);
-        were_stopped.then(|| String::from("{}"))
+        were_stopped.then(|| json!({}))
     }
 }

@@ -82,14 +82,14 @@ impl Action for StepDown {
             .map(|_| String::from("step_down consumer"))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.require_followers()?;
         if plan.choose(&[true, false])
             && let Some(name) = plan.pick_consumer()
         {
             let stream = ClusterPlan::STREAM;
-            return Some(format!(r#"{{ stream = "{stream}", consumer = "{name}" }}"#));
+            return Some(json!({ "stream": stream, "consumer": name }));
         }
-        Some(format!(r#"{{ stream = "{}" }}"#, ClusterPlan::STREAM))
+        Some(json!({ "stream": ClusterPlan::STREAM }))
     }
 }

@@ -32,9 +32,9 @@ impl Action for Stop {
         context.inject_fault("stop", &self.node, name, inject).await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick_to_stop()?;
         plan.set_state(&node, PlannedState::Stopped);
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

@@ -32,9 +32,9 @@ impl Action for StopWorkload {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let were_stopped =
             std::mem::replace(&mut plan.require_subjects()?.are_consumers_stopped, true);
-        (!were_stopped).then(|| String::from(r#"{ only = "consumers" }"#))
+        (!were_stopped).then(|| json!({ "only": "consumers" }))
     }
 }

@@ -39,13 +39,11 @@ impl Action for StreamPeerRemove {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let (node, has_spare) = plan.replace_replica()?;
         let stream = ClusterPlan::STREAM;
         // Without another node, the servers reject the request.
-        let fails = if has_spare { "" } else { ", fails = true" };
-        Some(format!(
-            r#"{{ stream = "{stream}", node = "{node}"{fails} }}"#
-        ))
+        let fails = (!has_spare).then_some(true);
+        Some(json!({ "stream": stream, "node": node, "fails": fails }))
     }
 }

@@ -3,27 +3,15 @@
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::Value;
 
 use super::prelude::*;
 use crate::environment::{change_unavailable_stream, changed_fields};
 use crate::spec::{Config, Place, config_fields, fields_of, subjects_of};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_engine::jetstream::RequestError;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_engine::internal::jetstream::RequestError;
 
 /// An election takes up to nine seconds, and can fail.
 const UPDATED_WITHIN: Duration = Duration::from_secs(30);
-
-/// What a random drill of subjects changes.
-const DRAWN_CHANGES: [&str; 7] = [
-    "max_msgs = 20",
-    "max_msgs = -1",
-    "max_msgs_per_subject = 1",
-    "max_msgs_per_subject = 3",
-    "max_msgs_per_subject = -1",
-    r#"subjects = ["orders.>", "returns.>"]"#,
-    r#"subjects = ["orders.*", "orders.*.>"]"#,
-];
 
 /// Update the configuration of a stream
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -148,18 +136,22 @@ impl Action for Update {
         Some(format!("update {}", self.fields()))
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
-        let fields = match plan.subjects {
-            Some(_) => {
-                plan.require_quorum()?;
-                plan.choose(&DRAWN_CHANGES).to_owned()
-            }
-            None => format!("num_replicas = {}", plan.scale()?),
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
+        let config = if plan.subjects.is_some() {
+            plan.require_quorum()?;
+            plan.choose(&[
+                json!({ "max_msgs": 20 }),
+                json!({ "max_msgs": -1 }),
+                json!({ "max_msgs_per_subject": 1 }),
+                json!({ "max_msgs_per_subject": 3 }),
+                json!({ "max_msgs_per_subject": -1 }),
+                json!({ "subjects": ["orders.>", "returns.>"] }),
+                json!({ "subjects": ["orders.*", "orders.*.>"] }),
+            ])
+        } else {
+            json!({ "num_replicas": plan.scale()? })
         };
-        let stream = ClusterPlan::STREAM;
-        Some(format!(
-            r#"{{ stream = "{stream}", config = {{ {fields} }} }}"#
-        ))
+        Some(json!({ "stream": ClusterPlan::STREAM, "config": config }))
     }
 }
 

@@ -64,11 +64,9 @@ impl Action for UpdateConsumer {
         self.fails
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let stream = ClusterPlan::STREAM;
         let (name, filters) = plan.change_filters()?;
-        Some(format!(
-            r#"{{ stream = "{stream}", consumer = "{name}", config = {{ {filters} }} }}"#
-        ))
+        Some(json!({ "stream": stream, "consumer": name, "config": filters }))
     }
 }

@@ -55,8 +55,8 @@ impl Action for Upgrade {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let (node, version) = plan.upgrade()?;
-        Some(format!(r#"{{ node = "{node}", to = "{version}" }}"#))
+        Some(json!({ "node": node, "to": version }))
     }
 }

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
-use serde_json::json;
 
 use super::prelude::*;
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// How long a new meta leader may need to hear from its peers. Nodes that were replaced stay offline for ever.
 const PLACES_WITHIN: Duration = Duration::from_secs(10);

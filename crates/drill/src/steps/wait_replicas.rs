@@ -3,16 +3,16 @@
 use std::cell::Cell;
 
 use lifeboat_wait::{Probe, until};
-use serde_json::{Map, Value};
+use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::{check_complete, is_complete, leader_state, read_replica_reports};
 use crate::history::Shortfall;
 use crate::spec::{MAX_REPLICAS, StreamSpec};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::{Retention, count};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::{Retention, count};
 
-/// Wait until a stream and its durable consumers have complete replicas, and its standby the same messages
+/// Wait until a stream and its durable consumers have finished any move and have complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitReplicas {
@@ -74,9 +74,9 @@ impl Action for WaitReplicas {
         Ok(())
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         plan.settle()
-            .then(|| format!(r#"{{ stream = "{}" }}"#, ClusterPlan::STREAM))
+            .then(|| json!({ "stream": ClusterPlan::STREAM }))
     }
 }
 
@@ -93,14 +93,14 @@ async fn probe_groups(context: &DrillContext<'_>, stream: &str) -> Probe<()> {
         return Probe::Pending(error.clone());
     }
 
+    // The group grows only some time after a move has begun, and its new members then lag.
+    if state.is_moving(stream) {
+        return Probe::Pending(format!("stream {stream}: {}", Shortfall::Moving));
+    }
+
     // The messages have shown whether the replicas of the stream itself are complete.
-    let mut shortfalls = state
-        .shortfalls()
-        .into_iter()
-        .filter(|(group, _)| group.stream == stream);
-    match shortfalls
-        .find(|(group, shortfall)| group.consumer.is_some() || *shortfall == Shortfall::Moving)
-    {
+    let mut shortfalls = state.shortfalls().into_iter();
+    match shortfalls.find(|(group, _)| group.stream == stream && group.consumer.is_some()) {
         Some((group, shortfall)) => Probe::Pending(format!("{group}: {shortfall}")),
         None => Probe::Ready(()),
     }

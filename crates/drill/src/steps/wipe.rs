@@ -38,9 +38,9 @@ impl Action for Wipe {
         context.inject_fault("wipe", &self.node, name, inject).await
     }
 
-    fn draw(plan: &mut ClusterPlan) -> Option<String> {
+    fn draw(plan: &mut ClusterPlan) -> Option<Value> {
         let node = plan.pick_any()?;
         plan.damage(&node)?;
-        Some(format!(r#"{{ node = "{node}" }}"#))
+        Some(json!({ "node": node }))
     }
 }

@@ -3,8 +3,8 @@
 use super::findings::in_order;
 use crate::checker::Run;
 use crate::model::{FindingKind, TestResult};
-use lifeboat_archive::model::count;
-use lifeboat_archive::model::list_names;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::list_names;
 
 const LOSSES: [FindingKind; 3] = [
     FindingKind::LostPrefix,
@@ -63,7 +63,7 @@ fn answer_of_runs(runs: &[Run]) -> String {
 }
 
 fn trouble(run: &Run) -> String {
-    if let Some(cause) = &run.details.cause {
+    if let Some(cause) = &run.cause {
         return format!("step {} {}", cause.step, cause.summary);
     }
     let findings = in_order(run);

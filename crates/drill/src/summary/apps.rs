@@ -3,14 +3,14 @@
 use crate::checker::{AppMetrics, Run};
 use crate::history::{DRIVER, SENDER};
 use crate::spec::AppSpec;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// The most ranges of lost messages in a text. `result.json` has more.
 const MAX_RANGES: usize = 3;
 
 /// Returns a paragraph for each application of a run.
 pub(super) fn paragraphs(run: &Run) -> Vec<String> {
-    let has_other_losses = run.details.delivery.as_ref().is_some_and(|delivery| {
+    let has_other_losses = run.delivery.as_ref().is_some_and(|delivery| {
         delivery.never_stored + delivery.given_up + delivery.not_processed.unwrap_or(0) > 0
     });
     let paragraph = |app: &AppMetrics| {
@@ -30,7 +30,6 @@ pub(super) fn paragraphs(run: &Run) -> Vec<String> {
     };
     // `delivery` counts the orders that the drill itself places.
     let apps = run
-        .details
         .apps
         .iter()
         .filter(|app| ![SENDER, DRIVER].contains(&app.name.as_str()));

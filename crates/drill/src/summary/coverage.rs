@@ -1,16 +1,17 @@
 //! Describes in words what a drill has checked, and what it has not.
 
+use std::collections::BTreeSet;
+
 use super::folding::fold;
 use crate::checker::Run;
 use crate::model::TestResult;
-use lifeboat_check::compat::remarks::stream_of_part;
 
 /// The most lines of each kind for a run. `result.json` and the HTML report have all.
 const MAX_LINES: usize = 12;
 
 /// Lists what was not checked, and `with_checked` also what was.
 pub(super) fn paragraph(run: &Run, with_checked: bool) -> Option<String> {
-    let mut parts = run.details.coverage.clone();
+    let mut parts = run.coverage.clone();
     parts.sort_by_key(|part| worst_first(part.result));
     let checked = (parts.iter()).filter(|part| with_checked && !part.checked.is_empty());
     let checked = checked.map(|part| format!("{} ({}): {}", part.name, part.result, part.checked));
@@ -45,7 +46,7 @@ pub(super) fn worst_first(result: TestResult) -> u8 {
 
 /// Returns what was not checked, unless a finding says so.
 pub fn unchecked(run: &Run) -> Vec<String> {
-    let mut parts = Vec::from_iter(&run.details.coverage);
+    let mut parts = Vec::from_iter(&run.coverage);
     parts.sort_by_key(|part| worst_first(part.result));
     let gaps =
         (parts.iter()).flat_map(|part| part.unchecked.iter().map(move |text| (&part.name, text)));
@@ -61,8 +62,7 @@ pub fn unchecked(run: &Run) -> Vec<String> {
 }
 
 pub(super) fn stream_names(run: &Run) -> Vec<&str> {
-    let parts = run.details.coverage.iter();
-    parts
-        .filter_map(|part| stream_of_part(&part.name))
-        .collect()
+    let parts = run.coverage.iter();
+    let names: BTreeSet<_> = parts.filter_map(|part| part.stream.as_deref()).collect();
+    names.into_iter().collect()
 }

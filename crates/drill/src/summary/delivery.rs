@@ -7,7 +7,7 @@ use crate::model::TestResult;
 const MAX_FINDINGS: usize = 3;
 
 pub(super) fn paragraph(run: &Run) -> Option<String> {
-    let delivery = run.details.delivery.as_ref()?;
+    let delivery = run.delivery.as_ref()?;
     let answers = delivery_answers(delivery).into_iter();
     let mut lines = Vec::from_iter(answers.map(|(topic, answer)| format!("  {topic}: {answer}")));
     if let Some(story) = delivery
@@ -28,7 +28,7 @@ pub(super) fn paragraph(run: &Run) -> Option<String> {
 
 /// Describes the failed test of a service. Its first line stands alone, because test runners repeat it in their summary.
 pub(crate) fn service_failure(run: &Run) -> Option<String> {
-    let story = run.details.delivery.as_ref()?.story.as_ref()?;
+    let story = run.delivery.as_ref()?.story.as_ref()?;
     let mut findings = Vec::from_iter(
         run.report
             .findings

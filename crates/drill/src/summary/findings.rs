@@ -33,7 +33,7 @@ pub(super) fn in_order(run: &Run) -> Vec<&Finding> {
 /// Returns the findings with their labels, without the failed step that is the cause.
 pub fn finding_lines(run: &Run) -> Vec<String> {
     let is_cause = |finding: &Finding| {
-        let cause = run.details.cause.as_ref();
+        let cause = run.cause.as_ref();
         finding.kind == FindingKind::StepFailed
             && cause.is_some_and(|cause| finding.text.contains(&cause.log))
     };
@@ -63,7 +63,7 @@ pub(super) fn paragraph(run: &Run, is_alone: bool) -> Option<String> {
     let mut lines = vec![format!("{} on {}:", run.scenario, run.versions())];
     lines.extend(known.map(|because| format!("  known failure: {because}")));
     lines.extend(run.objection().map(|text| format!("  not excused: {text}")));
-    if let Some(cause) = &run.details.cause {
+    if let Some(cause) = &run.cause {
         lines.push(if is_alone {
             format!("  cause: step {}, `{}`", cause.step, cause.command)
         } else {

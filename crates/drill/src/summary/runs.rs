@@ -4,9 +4,9 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table};
 
 use super::answer::answer;
 use super::text_table;
-use crate::checker::{Run, RunRecord};
+use crate::checker::Run;
 use crate::model::{TestResult, quote_path};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// Columns that are hidden if all their values are 0.
 const OPTIONAL_COLUMNS: [&str; 2] = ["dup", "altered"];
@@ -24,7 +24,7 @@ pub fn port_forward_note(runtime: &str) -> Option<&'static str> {
 }
 
 /// Summarizes a run in one line.
-pub fn headline(run: &RunRecord) -> String {
+pub fn headline(run: &Run) -> String {
     let metrics = &run.report.metrics;
     let mut parts = vec![
         format!("{}: {} acknowledged", result(run), metrics.acknowledged),
@@ -112,7 +112,7 @@ pub fn runs_table(runs: &[Run]) -> Table {
 }
 
 /// Returns the number of lost messages, or `?` if it is unknown.
-fn lost(run: &RunRecord) -> String {
+fn lost(run: &Run) -> String {
     let metrics = &run.report.metrics;
     if metrics.unread_streams > 0 {
         String::from("?")
@@ -122,7 +122,7 @@ fn lost(run: &RunRecord) -> String {
 }
 
 /// A drill that has passed has lost only what its scenario expects.
-fn lost_cell(run: &RunRecord) -> String {
+fn lost_cell(run: &Run) -> String {
     if run.result() == TestResult::Pass && run.report.metrics.lost > 0 {
         format!("{} expected", lost(run))
     } else {
@@ -131,7 +131,7 @@ fn lost_cell(run: &RunRecord) -> String {
 }
 
 /// Returns the result, with a remark if it is unexpected or a known failure.
-fn result(run: &RunRecord) -> String {
+fn result(run: &Run) -> String {
     let result = run.result();
     match (&run.expected.because, run.is_as_expected()) {
         (Some(_), true) if result != TestResult::Pass => format!("{result} (known)"),
@@ -159,7 +159,7 @@ fn regional_outages(run: &Run) -> Option<String> {
 
 /// Returns the recovery point if messages are lost, and the number of messages of other clients if there are some.
 fn recovery_point(run: &Run) -> Option<String> {
-    let metrics = run.details.recovery.as_ref()?;
+    let metrics = run.recovery.as_ref()?;
     let destroyed = metrics.destroyed_in_recovery;
     let before = run.report.metrics.lost.saturating_sub(destroyed);
     let messages = |number| count(number, "message");

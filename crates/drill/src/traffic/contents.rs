@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::frames::{Message, text};
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// An ID has to be in this first part of a payload.
 const MAX_PAYLOAD_BYTES: usize = 256 << 10;

@@ -8,7 +8,7 @@ use crate::history::{
     AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, Denial,
     PubAck, PublishOutcome,
 };
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// The subject to which a delivery is acknowledged.
 pub(crate) struct AckSubject {

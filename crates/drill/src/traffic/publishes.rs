@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::frames::{Message, text};
 use crate::history::{AppEvent, AppPublish, AppRemoval, PublishOutcome};
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// Receives the events.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);

@@ -4,7 +4,7 @@ use super::frames::{MAX_LINE, MAX_MESSAGE};
 use super::requests::MAX_BYTES;
 use super::{Requests, Session};
 use crate::history::{AppEvent, PublishOutcome};
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 #[derive(Default)]
 struct Wire {

@@ -1,67 +1,35 @@
 //! Something that a backup has and its account lacks.
 
-use std::fmt;
-
 use serde::Serialize;
 use time::OffsetDateTime;
 
 use super::backups::Backup;
 use super::confirmation::{Confirmation, Extent};
 use super::dismissal::is_dismissed;
-use super::finding::Severity;
+use super::finding::{Severity, kinds};
+use super::remainder::Remainder;
 use crate::continuity::concealed;
-use lifeboat_archive::model::Origin;
+use lifeboat_archive::internal::model::Origin;
 
-/// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(serde::Deserialize))]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum AbsenceKind {
-    /// The account lacks a stream.
-    StreamGone,
-    /// A stream lacks messages.
-    MessagesGone,
-    /// A stream lacks a consumer.
-    ConsumerGone,
-    /// A consumer has lost its position.
-    PositionGone,
-}
-
-impl AbsenceKind {
-    /// All kinds with their descriptions.
-    pub const ALL: &[(Self, &str)] = &[
-        (
-            Self::StreamGone,
-            "A stream that a backup has, and the account does not.",
-        ),
-        (
-            Self::MessagesGone,
-            "Messages that a backup has, and that their stream has lost although its limits do not remove them.",
-        ),
-        (
-            Self::ConsumerGone,
-            "A durable consumer that a backup has, and its stream does not.",
-        ),
-        (
-            Self::PositionGone,
-            "A consumer that has started again since its backup, so that it repeats or skips messages.",
-        ),
-    ];
-}
-
-impl fmt::Display for AbsenceKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
+kinds! {
+    /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
+    #[cfg_attr(test, derive(serde::Deserialize))]
+    AbsenceKind {
+        StreamGone = STREAM_GONE,
+        MessagesGone = MESSAGES_GONE,
+        ConsumerGone = CONSUMER_GONE,
+        PositionGone = POSITION_GONE,
     }
 }
 
 /// Something that a backup has and the account lacks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Absence {
-    /// The severity.
+    /// A certain loss is critical. A warning can have a harmless explanation, such as the reset of a consumer.
     pub severity: Severity,
+    /// How much is gone.
+    #[serde(skip)]
+    pub extent: Extent,
     /// The kind.
     pub kind: AbsenceKind,
     /// The stream.
@@ -89,17 +57,19 @@ pub struct Absence {
     /// See [`Confirmation::messages`].
     #[serde(skip)]
     pub(super) messages: Option<u64>,
+    /// What a queue or a bucket still has of its backups.
+    #[serde(skip)]
+    pub(super) remainder: Option<Remainder>,
 }
 
 impl Absence {
-    /// Describes an absence. That of a stream is critical, and the others are warnings.
+    /// Describes an absence. It is certain, and of a part of the messages unless its kind says more.
     pub fn new(kind: AbsenceKind, stream: &str, detail: String) -> Self {
         Self {
-            severity: match kind {
-                AbsenceKind::StreamGone => Severity::Critical,
-                AbsenceKind::MessagesGone
-                | AbsenceKind::ConsumerGone
-                | AbsenceKind::PositionGone => Severity::Warning,
+            severity: Severity::Critical,
+            extent: match kind {
+                AbsenceKind::StreamGone | AbsenceKind::ConsumerGone => Extent::Whole,
+                AbsenceKind::MessagesGone | AbsenceKind::PositionGone => Extent::Part,
             },
             kind,
             stream: stream.to_owned(),
@@ -111,7 +81,22 @@ impl Absence {
             is_observed: false,
             shown_until: None,
             messages: None,
+            remainder: None,
         }
+    }
+
+    /// Says that it can have a harmless explanation. The loss of most messages stays critical even so.
+    #[must_use]
+    pub fn doubted(mut self) -> Self {
+        if self.extent == Extent::Part {
+            self.severity = Severity::Warning;
+        }
+        self
+    }
+
+    /// Whether the stream, or at least half of its saved messages, is gone.
+    pub(crate) fn is_major(&self) -> bool {
+        self.consumer.is_none() && self.extent >= Extent::Most
     }
 
     /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
@@ -125,27 +110,27 @@ impl Absence {
     }
 
     /// Returns the backup or the repository that has what is absent. An incident has none.
-    #[doc(hidden)]
     pub fn backup(&self) -> Option<&Backup> {
         self.evidence.as_ref().map(|(backup, _)| backup)
     }
 
     /// Returns the record that this was intended, unless it is an incident.
-    #[doc(hidden)]
     pub fn confirmation(&self, account: &Origin) -> Option<Confirmation> {
         Some(Confirmation {
             origin: account.clone(),
             stream: self.stream.clone(),
             consumer: self.consumer.clone(),
-            extent: self.extent(),
-            messages: self.messages,
+            extent: self.extent,
+            messages: self
+                .messages
+                .or(self.remainder.as_ref().map(Remainder::gone)),
+            remainder: self.remainder.clone(),
             ack_floor: None,
             until: self.shown_until?,
         })
     }
 
     /// Like [`Self::confirmation`], for a repository.
-    #[doc(hidden)]
     pub fn confirmation_in_repository(&self, account: &Origin) -> Option<Confirmation> {
         Some(Confirmation {
             ack_floor: self.ack_floor,
@@ -164,21 +149,12 @@ impl Absence {
             let names = [&confirmation.consumer, &self.consumer];
             let [confirmed, absent] = names.map(|name| name.as_deref().map(concealed));
             confirmed == absent
-                && confirmation.covers(self.extent(), None)
+                && confirmation.covers(self.extent, None)
                 && (is_in_time || is_same_position)
         })
     }
 
-    fn extent(&self) -> Extent {
-        match self.kind {
-            AbsenceKind::StreamGone | AbsenceKind::ConsumerGone => Extent::Whole,
-            AbsenceKind::MessagesGone if self.severity == Severity::Critical => Extent::Most,
-            AbsenceKind::MessagesGone | AbsenceKind::PositionGone => Extent::Part,
-        }
-    }
-
     /// Describes it without advice.
-    #[doc(hidden)]
     pub fn summary(&self) -> String {
         let what = self
             .evidence

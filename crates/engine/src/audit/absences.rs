@@ -6,11 +6,12 @@ use futures_util::StreamExt as _;
 
 use super::absence::Absence;
 use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
-use super::facts::{Facts, StreamFacts, Unchecked};
+use super::facts::{Facts, StreamFacts};
 use super::finding::Kind;
+use super::omission::Omission;
 use super::pair::{Comparison, Pair};
 use super::reader::Reader;
-
+use super::unchecked::Unchecked;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
 use crate::jetstream::Connection;
 
@@ -27,7 +28,7 @@ pub(crate) enum Lack {
 
 /// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
 /// It reads a few messages of each stream.
-pub async fn find_absences(
+pub(crate) async fn find_absences(
     connection: &Connection,
     facts: &mut Facts,
     contents: &BTreeMap<String, BackupContent>,
@@ -75,6 +76,15 @@ async fn compare_all(
     comparisons.buffered(MAX_CONCURRENT).collect().await
 }
 
+/// The streams that have the same omission.
+#[derive(Default)]
+struct OmittedStreams {
+    labels: Vec<String>,
+    streams: Vec<String>,
+    /// Whether the doubt concerns known messages of a backup.
+    has_stake: bool,
+}
+
 pub(super) async fn find_absences_through(
     reader: Reader<'_>,
     facts: &mut Facts,
@@ -84,7 +94,8 @@ pub(super) async fn find_absences_through(
         return Vec::new();
     };
     let results = compare_all(reader, &facts.streams, &backups, contents).await;
-    let (mut all, mut unchecked) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    let mut all = Vec::new();
+    let mut unchecked = BTreeMap::<Omission, OmittedStreams>::new();
     for mut result in results {
         all.append(&mut result.absences);
         if result.is_void
@@ -98,16 +109,18 @@ pub(super) async fn find_absences_through(
             });
         } else {
             for omission in &result.omissions {
-                let label = result.label_for(*omission);
-                unchecked.entry(*omission).or_default().push(label);
+                let omitted = unchecked.entry(*omission).or_default();
+                omitted.has_stake |= result.has_stake_in(*omission);
+                omitted.labels.push(result.label_for(*omission));
+                omitted.streams.push(reader.label(&result.stream));
             }
         }
     }
-    for (omission, streams) in unchecked {
-        facts.unchecked.push(Unchecked {
-            what: omission.remark_about(&streams),
-            no_response: omission.is_unanswered(),
-        });
+    for (omission, omitted) in unchecked {
+        let what = omission.remark_about(&omitted.labels);
+        let mut check = Unchecked::of_omission(omission, what, omitted.streams);
+        check.is_routine = omission.is_undecided() && !omitted.has_stake;
+        facts.unchecked.push(check);
     }
     facts.backups = Some(backups);
     all

@@ -35,7 +35,6 @@ impl SystemBackups {
     }
 
     /// Stops reporting the messages and consumers that matching streams lose.
-    #[doc(hidden)]
     pub fn allow_deletions(&mut self, system: &SystemConnection, patterns: &[glob::Pattern]) {
         let names = self.names(system);
         for (id, saved) in &mut self.accounts {

@@ -9,23 +9,27 @@ use super::absence::{Absence, AbsenceKind};
 use super::account_names::account_names;
 use super::check_cluster::{Resilience, check_cluster};
 use super::check_jwts::check_jwts;
+use super::check_obstacles::check_obstacles;
 use super::collect::{report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::logins::LoginLosses;
 use super::obstacles::describe_hidden_obstacles;
 use super::omission::REGROWN;
 use super::reader::{Reader, SystemView};
+use super::restarts::{find_login_gap, read_settings, starts_of};
 use super::settling::PACE;
 use super::stalls::{Stalls, note_stalls};
 use super::surveyed::{find_stalled_link, is_settled, stream_facts};
 use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::text::names;
+use super::tiers::TierCheck;
+use super::unchecked::Unchecked;
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError};
 use crate::links::{SurveyedLinks, UNCOUNTED, find_countable};
 use crate::survey::{Health, Observation, Observer, Pace, Quorum, Survey, SystemConnection};
-use lifeboat_archive::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 
 /// The time that is planned for each survey, and for the imports.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -34,7 +38,6 @@ const FURTHER_SURVEYS: u8 = 2;
 
 /// The state of a system.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct SystemAudit {
     /// The selected accounts, by name.
     pub accounts: BTreeMap<String, AccountAudit>,
@@ -48,7 +51,6 @@ pub struct SystemAudit {
 
 /// The state of one account of a system. [`check`](super::check()) returns its further findings.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct AccountAudit {
     /// Its name in the configuration, or its public key.
     pub id: String,
@@ -60,20 +62,8 @@ pub struct AccountAudit {
     pub resilience: BTreeMap<String, Resilience>,
 }
 
-/// Collects the state of all accounts. The `backups` have to be read before.
-///
-/// # Errors
-/// When no server responds.
-pub async fn audit_system(
-    system: &SystemConnection,
-    filter: &SystemFilter,
-    backups: Option<&SystemBackups>,
-) -> Result<SystemAudit, RequestError> {
-    audit_system_with(system, &BTreeMap::new(), filter, backups).await
-}
-
-/// Like [`audit_system`]. The `logins`, by the ids of their accounts, also compare messages with the backups.
-pub fn audit_system_with<'a>(
+/// Collects the state of all accounts. The `backups` have to be read before. The `logins`, by the ids of their accounts, also compare messages with the backups.
+pub fn audit_system<'a>(
     system: &'a SystemConnection,
     logins: &'a BTreeMap<String, Connection>,
     filter: &'a SystemFilter,
@@ -88,32 +78,47 @@ pub fn audit_system_with<'a>(
         } = &observation;
         let mut audit = audit_observation(&observation, filter, backups);
 
+        let within = system.connection.request_timeout();
         if let Some(backups) = backups {
+            let starts =
+                starts_of(&read_settings(&system.connection, &survey.roll_call, within).await);
             for (name, account) in &mut audit.accounts {
                 let id = &account.id.clone();
                 let selected = filter.streams_of(id, name).unwrap_or_default();
                 let login = logins.get(id).zip(backups.accounts.get(id));
                 let streams = login.map(|_| account.facts.streams.clone());
-                let absences = compare_with_backups(
-                    (&system.connection, survey),
-                    (id, name, &selected),
-                    backups,
-                    login.is_some(),
-                    &mut account.facts,
-                );
+                let view = SystemView {
+                    survey,
+                    id,
+                    name,
+                    max_payload: system.connection.max_payload() as u64,
+                    is_read_by_login: login.is_some(),
+                };
+                let absences = compare_with_backups(view, &selected, backups, &mut account.facts);
                 account.absences = absences.await;
                 if let Some(((login, saved), streams)) = login.zip(streams) {
                     let is_compared = |name: &str| selected.matches(name);
                     let losses = LoginLosses::read(login, streams, &saved.found, is_compared).await;
                     let unchecked = losses.add_to(&mut account.absences);
                     account.facts.unchecked.extend(unchecked);
+                } else if let Some(saved) = backups.accounts.get(id) {
+                    let streams = survey
+                        .streams_of(id)
+                        .filter(|seen| selected.matches(seen.info.name()));
+                    let gap = find_login_gap(name, streams, &saved.found, &starts);
+                    audit.facts.unchecked.extend(gap);
                 }
                 account.withhold_absences(id, survey, health);
             }
         }
 
         let (facts, names) = (&mut audit.facts, account_names(survey, health, backups));
-        match check_jwts((system, survey, health), (&names, filter), backups, facts).await {
+        let tiers = TierCheck::read(survey, logins, within).await;
+        audit
+            .findings
+            .extend(check_obstacles(tiers.obstacles, survey, &names, filter));
+        facts.unchecked.extend(tiers.unchecked);
+        match check_jwts(system, survey, health, &names, filter, backups, facts).await {
             Ok(findings) => audit.findings.extend(findings),
             Err(error) => facts.check_unanswered(format!(
                 "whether JWTs are lost, have expired, or are older than those of the backups: {error}"
@@ -125,7 +130,10 @@ pub fn audit_system_with<'a>(
                 !account.facts.streams.is_empty() && !logins.contains_key(&account.id)
             };
             if logins.is_empty() || accounts.any(is_unread) {
-                facts.skip_check(format!("streams that {REGROWN}, because the system account reads no messages; add a --context for each account"));
+                let what = format!(
+                    "streams that {REGROWN}, because the system account reads no messages; add a --context for each account"
+                );
+                facts.unchecked.push(Unchecked::skipped(what).routine());
             }
             let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
             backups.note_unsaved_accounts(survey, is_selected, facts);
@@ -291,25 +299,15 @@ fn system_facts(survey: &Survey, health: &Health, backups: Option<&SystemBackups
 
 /// Returns what the selected streams of an account lack of their backups.
 pub(crate) async fn compare_with_backups(
-    (system, survey): (&Connection, &Survey),
-    (id, account, names): (&str, &str, &NameFilter),
+    view: SystemView<'_>,
+    names: &NameFilter,
     backups: &SystemBackups,
-    is_read_by_login: bool,
     facts: &mut Facts,
 ) -> Vec<Absence> {
-    let reader = Reader::System(SystemView {
-        survey,
-        id,
-        name: account,
-        max_payload: system.max_payload() as u64,
-        is_read_by_login,
-    });
     let none = SavedAccount::default();
-    backups
-        .accounts
-        .get(id)
-        .unwrap_or(&none)
-        .compare_through(reader, facts, names)
+    let saved = backups.accounts.get(view.id).unwrap_or(&none);
+    saved
+        .compare_through(Reader::System(view), facts, names)
         .await
 }
 

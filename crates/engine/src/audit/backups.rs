@@ -10,8 +10,8 @@ use time::format_description::well_known::Rfc3339;
 use super::confirmation::Confirmation;
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::continuity::{Sighting, find_other_history};
-use lifeboat_archive::model::{Identity, Origin};
+use lifeboat_archive::internal::model::continuity::{Sighting, find_other_history};
+use lifeboat_archive::internal::model::{Identity, Origin};
 
 /// The backups that were found.
 #[derive(Debug, Clone, Default)]
@@ -82,7 +82,6 @@ impl BackupContent {
 
 /// The backups of one account.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct AccountBackups {
     /// The newest ones, and the rejected ones.
     pub backups: Backups,

@@ -8,12 +8,12 @@ use super::dismissal::is_dismissed;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::replica_counts::Agreement;
-use super::rules::Rules;
+use super::rules::{DEFAULT_MAX_AGE, Rules};
 use super::text::{names, size, span_text};
 use super::{check_consumers, check_regions, check_servers, check_upstreams};
 use crate::continuity::first_time_ns;
 use crate::jetstream::PeerInfo;
-use lifeboat_archive::model::{count, parse_time_ns};
+use lifeboat_archive::internal::model::{count, parse_time_ns};
 
 /// Checks the collected state. The worst findings come first.
 pub fn check(facts: &Facts, rules: &Rules) -> Vec<Finding> {
@@ -220,11 +220,20 @@ impl StreamCheck<'_> {
             return;
         }
         let followers = stream.followers();
-        let peers = followers.len() as u64 + 1;
-        if peers < replicas {
+        if stream.lacks_replicas() {
+            let peers = followers.len() + 1;
             let holders = names(stream.holders(), "unknown nodes");
             let detail = format!("{peers} of {replicas} replicas, on {holders}");
-            self.report(Warning, Kind::UnderReplicated, None, detail);
+            self.report(Critical, Kind::UnderReplicated, None, detail);
+        }
+        for peer in stream
+            .rebuilding()
+            .filter(|peer| peer.is_behind(self.rules.max_lag))
+        {
+            let name = peer.name.as_str();
+            let detail =
+                format!("its replica on {name} does not have its messages yet; repeat the audit");
+            self.report(Warning, Kind::UnderReplicated, Some(name), detail);
         }
         for offline in followers.iter().filter(|peer| peer.offline) {
             let name = offline.name.as_str();
@@ -323,7 +332,7 @@ impl StreamCheck<'_> {
                 let detail = format!(
                     "{}; the maximum age is {}: {}",
                     self.backup_age(backup),
-                    span_text(self.rules.max_age.unwrap_or_default()),
+                    span_text(self.rules.max_age.unwrap_or(DEFAULT_MAX_AGE)),
                     backup.path.display()
                 );
                 self.report(Warning, Kind::BackupStale, None, detail);

@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::check_obstacles::check_obstacles;
 use super::finding::Severity::{Critical, Note, Warning};
+use super::obstacles::find_obstacles;
 use super::system::{SystemFinding, SystemKind};
 use crate::copies::StreamKey;
 use crate::survey::{Health, Placement, Quorum, RollCall, SeenStream, Survey};
-use lifeboat_archive::model::{SystemFilter, count};
+use lifeboat_archive::internal::model::{SystemFilter, count};
 
 /// How well a stream survives further failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Resilience {
     /// Its Raft group.
     pub quorum: Quorum,
@@ -43,7 +43,8 @@ pub(super) fn check_cluster(
 ) -> Vec<SystemFinding> {
     let call = &survey.roll_call;
     let mut findings = check_meta_group(call);
-    findings.extend(check_obstacles(survey, health, names, filter));
+    let obstacles = find_obstacles(survey, health);
+    findings.extend(check_obstacles(obstacles, survey, names, filter));
     findings.extend(find_missing_accounts(health, names, filter));
     let is_selected = |key: &StreamKey| {
         filter

@@ -9,7 +9,7 @@ use super::system::SystemKind::{AccountMissing, JwtOutdated};
 use super::system_backups::SystemBackups;
 use crate::jetstream::Result;
 use crate::survey::{Health, Resolver, Survey, SystemConnection, UNLISTED_JWTS};
-use lifeboat_archive::model::SystemFilter;
+use lifeboat_archive::internal::model::SystemFilter;
 
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
 const EXPIRED: &str =
@@ -18,8 +18,11 @@ const LOST: &str = "the servers lack its JWT, which the newest backup has; run `
 
 /// `names` are those of the accounts that have JetStream or had it, by id.
 pub(super) async fn check_jwts(
-    (system, survey, health): (&SystemConnection, &Survey, &Health),
-    (names, filter): (&BTreeMap<String, String>, &SystemFilter),
+    system: &SystemConnection,
+    survey: &Survey,
+    health: &Health,
+    names: &BTreeMap<String, String>,
+    filter: &SystemFilter,
     backups: Option<&SystemBackups>,
     facts: &mut Facts,
 ) -> Result<Vec<SystemFinding>> {

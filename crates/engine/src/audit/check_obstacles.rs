@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::facts::Facts;
-use super::obstacles::{Obstacle, describe_hidden_obstacles, find_account_limit, find_obstacles};
+use super::obstacles::{Obstacle, describe_hidden_obstacles, find_account_limits, find_obstacles};
 use super::system::{SystemFinding, SystemKind};
 use crate::jetstream::{Connection, Result};
 use crate::survey::{Health, RollCall, Survey};
-use lifeboat_archive::model::SystemFilter;
+use lifeboat_archive::internal::model::SystemFilter;
 
 const RESPONSE_WITHIN: Duration = Duration::from_millis(2500);
 
@@ -25,28 +25,25 @@ fn finding_of(obstacle: &Obstacle, survey: &Survey) -> SystemFinding {
 }
 
 pub(super) fn check_obstacles(
+    obstacles: Vec<Obstacle>,
     survey: &Survey,
-    health: &Health,
     names: &BTreeMap<String, String>,
     filter: &SystemFilter,
 ) -> Vec<SystemFinding> {
-    let findings = find_obstacles(survey, health)
-        .into_iter()
-        .filter_map(|obstacle| {
-            let mut finding = finding_of(&obstacle, survey);
-            if let Some(id) = obstacle.account() {
-                let name = names
-                    .get(id)
-                    .filter(|name| filter.streams_of(id, name).is_some())?;
-                finding.account = Some(name.clone());
-            }
-            Some(finding)
-        });
+    let findings = obstacles.into_iter().filter_map(|obstacle| {
+        let mut finding = finding_of(&obstacle, survey);
+        if let Some(id) = obstacle.account() {
+            let name = names
+                .get(id)
+                .filter(|name| filter.streams_of(id, name).is_some())?;
+            finding.account = Some(name.clone());
+        }
+        Some(finding)
+    });
     findings.collect()
 }
 
 /// Checks whether an account has room for messages. With the `system` account, it checks the servers too.
-#[doc(hidden)]
 pub async fn check_room(
     connection: &Connection,
     system: Option<&Connection>,
@@ -55,7 +52,9 @@ pub async fn check_room(
     let mut findings = Vec::new();
     match connection.account_totals().await {
         Ok(totals) => findings.extend(
-            find_account_limit(&totals).map(|limit| finding_of(&limit, &Survey::default())),
+            find_account_limits(&totals, None)
+                .iter()
+                .map(|limit| finding_of(limit, &Survey::default())),
         ),
         Err(error) => facts.check_unanswered(format!("whether the account is full: {error}")),
     }

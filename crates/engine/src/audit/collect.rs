@@ -15,7 +15,7 @@ use crate::backup::{has_marker, withdrawn_subjects};
 use crate::jetstream::{
     Connection, ConsumerInfo, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
 };
-use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX};
+use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX};
 
 /// The number of streams whose consumers are listed concurrently.
 const MAX_CONCURRENT: usize = 8;
@@ -24,15 +24,7 @@ const MAX_CONCURRENT: usize = 8;
 ///
 /// # Errors
 /// When the streams of the account cannot be listed.
-pub async fn observe(
-    connection: &Connection,
-    system: Option<&Connection>,
-    filter: &NameFilter,
-) -> Result<Facts, RequestError> {
-    observe_boxed(connection, system, filter).await
-}
-
-fn observe_boxed<'a>(
+pub fn observe<'a>(
     connection: &'a Connection,
     system: Option<&'a Connection>,
     filter: &'a NameFilter,

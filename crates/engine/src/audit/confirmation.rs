@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
+use super::remainder::Remainder;
 use crate::continuity::concealed;
-use lifeboat_archive::files;
-use lifeboat_archive::model::{Origin, decode_text};
-use lifeboat_archive::offline::OfflineError;
+use lifeboat_archive::internal::files;
+use lifeboat_archive::internal::model::{Origin, decode_text};
+use lifeboat_archive::internal::offline::OfflineError;
 
 /// Other tools skip hidden files.
 const FILE: &str = ".lifeboat-confirmed.json";
-const VERSION: u64 = 1;
+const VERSION: u64 = 2;
 
 /// How much of a stream or a consumer is gone. A confirmation covers no larger extent.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Extent {
@@ -25,7 +25,6 @@ pub enum Extent {
     Whole,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Confirmation {
     pub(super) origin: Origin,
@@ -33,15 +32,25 @@ pub struct Confirmation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) consumer: Option<String>,
     pub(super) extent: Extent,
-    /// The number of deleted messages, if a later audit counts the same. A larger loss is then reported again.
+    /// The most messages that a later count of the same loss can have. A larger loss is reported again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) messages: Option<u64>,
+    /// What a queue or a bucket still had. Audits then compare that, instead of the number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) remainder: Option<Remainder>,
     /// The position that a consumer has lost. Only repositories store it, because their later points keep that position.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ack_floor: Option<u64>,
     /// The time of the last backup from before the deletion.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,
+}
+
+impl Extent {
+    /// Returns the extent of a loss of messages.
+    pub(crate) fn of_messages(is_most: bool) -> Self {
+        if is_most { Self::Most } else { Self::Part }
+    }
 }
 
 impl Confirmation {
@@ -67,12 +76,10 @@ impl Confirmation {
 }
 
 /// Whether two names are of one consumer. An encrypted repository has only a digest of each name.
-#[doc(hidden)]
 pub fn is_same_consumer(name: &str, other: &str) -> bool {
     concealed(name) == concealed(other)
 }
 
-#[doc(hidden)]
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ConfirmationFile {
     version: u64,
@@ -104,12 +111,16 @@ impl ConfirmationFile {
         };
         let text = decode_text(&bytes).map_err(|error| invalid(error.to_string()))?;
         let file: Self = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
-        if file.version != VERSION {
+        if !(1..=VERSION).contains(&file.version) {
             return Err(invalid(format!(
                 "its version {} needs a newer Lifeboat",
                 file.version
             )));
         }
-        Ok(file)
+        // The file is written again with all its entries, and perhaps with newer keys.
+        Ok(Self {
+            version: VERSION,
+            ..file
+        })
     }
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::backups::Backup;
 use super::facts::{Facts, StreamFacts};
-use super::rules::Rules;
+use super::rules::{DEFAULT_MAX_AGE, Rules};
 use crate::continuity::first_time_ns;
-use lifeboat_archive::model::continuity::{LastCopied, Mark, UpstreamStart};
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::continuity::{LastCopied, Mark, UpstreamStart};
+use lifeboat_archive::internal::model::parse_time_ns;
 
 /// How well backups cover a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,11 +58,19 @@ pub fn coverage<'a>(facts: &'a Facts, stream: &StreamFacts, rules: &Rules) -> Ba
         BackupCoverage::Ahead(backup)
     } else if is_of_earlier_stream(backup, stream) {
         BackupCoverage::OfEarlierStream(backup)
-    } else if rules.max_age.is_some_and(|max| age(backup, rules) > max) {
+    } else if is_too_old(backup, last_seq, rules) {
         BackupCoverage::Stale(backup)
     } else {
         BackupCoverage::Fresh(backup)
     }
+}
+
+fn is_too_old(backup: &Backup, last_sequence: Option<u64>, rules: &Rules) -> bool {
+    let has_newer_messages = last_sequence > Some(backup.last_sequence);
+    let max_age = rules
+        .max_age
+        .or(has_newer_messages.then_some(DEFAULT_MAX_AGE));
+    max_age.is_some_and(|max_age| age(backup, rules) > max_age)
 }
 
 /// Whether the state of a stream alone shows that a backup is not of it.

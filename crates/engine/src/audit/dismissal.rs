@@ -1,7 +1,7 @@
 //! The losses that users accept. `ORDERS` accepts all of a stream, and `ORDERS@TIME` only those of its backups up to that time.
 
 use glob::Pattern;
-use lifeboat_archive::model::{Identity, Origin, parse_time_ns};
+use lifeboat_archive::internal::model::{Identity, Origin, parse_time_ns};
 
 use super::backups::{AccountBackups, Backup};
 use super::confirmation::{Confirmation, Extent};
@@ -21,7 +21,6 @@ pub(crate) fn is_account_dismissed(name: &str, patterns: &[Pattern]) -> bool {
 }
 
 /// Returns the end of a finding about a stream or a consumer, such as `shop/ORDERS/worker`.
-#[doc(hidden)]
 pub fn acceptance_of(name: &str) -> String {
     format!(
         "if that was intended, run `lifeboat accept {}`",
@@ -31,7 +30,6 @@ pub fn acceptance_of(name: &str) -> String {
 
 impl AccountBackups {
     /// Stops reporting the messages and consumers that matching streams lose. A stream that is gone or wiped is still reported.
-    #[doc(hidden)]
     pub fn allow_deletions(&mut self, account: Option<&str>, patterns: &[Pattern]) {
         for (stream, content) in &mut self.contents {
             content.allows_deletions |= is_dismissed(account, stream, patterns);
@@ -39,7 +37,6 @@ impl AccountBackups {
     }
 
     /// Stops reporting confirmed deletions. The newest backup of an existing stream stays, because a disaster would need it.
-    #[doc(hidden)]
     pub fn apply_confirmations(&mut self, account: &Origin, confirmations: &[Confirmation]) {
         for confirmation in confirmations {
             let stream = &confirmation.stream;

@@ -3,12 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use serde::Serialize;
-
 use super::backups::Backups;
-use super::omission::STORAGE_LIMITS;
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
-
+use super::unchecked::Unchecked;
 use super::upstreams::Upstream;
 use crate::continuity::rules_of;
 use crate::jetstream::{ConsumerInfo, PeerInfo, ReplicaState, StreamInfo};
@@ -52,37 +49,22 @@ pub struct StreamFacts {
     pub upstreams: Vec<Upstream>,
 }
 
-/// A check that was not made.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(serde::Deserialize))]
-pub struct Unchecked {
-    /// A description of the check, and why it was not made.
-    pub what: String,
-    /// Whether the check was requested but got no response. The audit is inconclusive then.
-    pub no_response: bool,
-}
-
 impl Facts {
     /// Records a check that was not requested.
     pub fn skip_check(&mut self, what: impl Into<String>) {
-        self.unchecked.push(Unchecked {
-            what: what.into(),
-            no_response: false,
-        });
+        self.unchecked.push(Unchecked::skipped(what));
     }
 
     /// Records that the backups were not compared with the limits of a target.
-    #[doc(hidden)]
     pub fn skip_storage_limits(&mut self) {
-        self.skip_check(STORAGE_LIMITS);
+        let what =
+            "whether the backups fit into the storage limits; a restore with --dry-run checks that";
+        self.unchecked.push(Unchecked::skipped(what).routine());
     }
 
     /// Records a check that got no response.
     pub fn check_unanswered(&mut self, what: impl Into<String>) {
-        self.unchecked.push(Unchecked {
-            what: what.into(),
-            no_response: true,
-        });
+        self.unchecked.push(Unchecked::unanswered(what));
     }
 }
 
@@ -149,6 +131,22 @@ impl StreamFacts {
         followers.filter(|peer| !peer.offline && (!peer.current || peer.lag > 0))
     }
 
+    /// Whether its leader has fewer followers than configured.
+    pub(super) fn lacks_replicas(&self) -> bool {
+        let peers = self.followers().len() as u64 + 1;
+        self.leader().is_some() && Some(peers) < self.replicas()
+    }
+
+    /// Returns the followers that are not just a moment behind: they have never responded, or lack half of the stream's history.
+    pub(super) fn rebuilding(&self) -> impl Iterator<Item = &PeerInfo> {
+        let last = self.info.as_ref().map_or(0, |info| info.state.last_seq);
+        self.behind().filter(move |peer| {
+            let state = self.replica_states.get(&peer.name);
+            let lacking = state.map_or(peer.lag, |state| last.saturating_sub(state.last_seq));
+            !peer.current && (peer.last_seen().is_none() || lacking > last / 2)
+        })
+    }
+
     /// Returns the consumers whose position is beyond the end of the stream, with that position.
     pub(crate) fn consumers_ahead(&self) -> impl Iterator<Item = (&ConsumerInfo, u64)> {
         let info = self.info.as_ref().filter(|info| info.is_from_leader());
@@ -162,12 +160,13 @@ impl StreamFacts {
         })
     }
 
-    /// Whether another request may give a different result: a replica is catching up, replicas differ because they
+    /// Whether another request may give a different result: a replica is joining or catching up, replicas differ because they
     /// were not counted at the same moment, or a consumer reads from a replica that is ahead of the leader. A server
     /// that does not respond cannot catch up.
     pub(super) fn is_unsettled(&self, responding: Option<&BTreeSet<String>>) -> bool {
         let mut behind = self.behind();
         behind.any(|peer| responding.is_none_or(|names| names.contains(&peer.name)))
+            || self.lacks_replicas()
             || self.comparison.nodes(Agreement::Unequal).next().is_some()
             || (!self.followers().is_empty() && self.consumers_ahead().next().is_some())
     }

@@ -1,67 +1,83 @@
 //! The findings of an audit.
 
-use std::fmt;
-
 use serde::Serialize;
 
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(test, derive(serde::Deserialize))]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// Information without a problem.
     Note,
     /// A problem that does not lose data when one node fails.
     Warning,
-    /// Data that is unavailable, or would be lost if one node failed.
+    /// Data that is lost or unavailable, or would be lost if one node failed.
     Critical,
 }
 
-/// Declares the kinds with their descriptions, which the documentation lists.
+/// Declares the kinds of findings. The topic of each has its name and its description.
 macro_rules! kinds {
-    ($($kind:ident: $text:literal,)*) => {
-        /// The kind of a finding. The names are part of the output, so existing ones must not change.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+    ($(#[$attribute:meta])* $name:ident { $($kind:ident = $topic:ident,)* }) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+        $(#[$attribute])*
         #[serde(rename_all = "kebab-case")]
-        pub enum Kind {
-            $(#[doc = $text] $kind,)*
+        pub enum $name {
+            $(#[doc = concat!("See [`", stringify!($topic), "`](lifeboat_archive::internal::model::finding::topics::", stringify!($topic), ").")]
+            $kind,)*
         }
 
-        impl Kind {
-            /// All kinds with their descriptions.
-            pub const ALL: &[(Self, &str)] = &[$((Self::$kind, $text),)*];
+        impl $name {
+            /// The topics of all kinds.
+            pub const TOPICS: &[lifeboat_archive::internal::model::finding::Topic] = &[$(Self::$kind.topic()),*];
+
+            /// Returns its topic.
+            pub const fn topic(self) -> lifeboat_archive::internal::model::finding::Topic {
+                match self {
+                    $(Self::$kind => lifeboat_archive::internal::model::finding::topics::$topic,)*
+                }
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str(self.topic().name())
+            }
         }
     };
 }
 
+pub(super) use kinds;
+
 kinds! {
-    StreamUnreachable: "A stream that does not respond.",
-    NoLeader: "A stream whose Raft group has no leader.",
-    R1Stream: "A stream with one replica.",
-    MemoryStream: "A stream with memory storage.",
-    ReplicaDivergence: "Replicas with different messages.",
-    R2Stream: "A stream with two replicas.",
-    UnderReplicated: "A Raft group with fewer peers than configured.",
-    ReplicaOffline: "A replica whose node is offline.",
-    ReplicaBehind: "A replica that is not up to date.",
-    ReplicaUnresponsive: "A replica that its leader has not heard from within `--max-last-seen`.",
-    R1Consumer: "A consumer with one replica, although its stream has more.",
-    MemoryConsumer: "A consumer that stores its position in memory.",
-    ConsumerUnreachable: "A consumer that does not respond.",
-    BackupMissing: "A stream without a sealed backup.",
-    BackupStale: "A stream whose newest sealed backup is older than `--max-age`.",
-    BackupAhead: "A backup whose last sequence is higher than that of its stream.",
-    BackupOfEarlierStream: "A backup of an earlier stream with the same name, which was deleted.",
-    BackupIncomplete: "A sealed backup that does not contain everything the stream had.",
-    BackupUnsealed: "A backup without a seal, so it may be incomplete.",
-    BackupUnfinished: "A backup that was interrupted or is in progress.",
-    BackupUnusable: "A sealed backup that was changed or cannot be read.",
-    BackupReplaced: "A backup that a restore created automatically before it replaced the stream.",
-    SyncInterval: "A server that acknowledges before it writes to disk.",
-    OneRegion: "A stream whose messages, or the last of them, are in one region only.",
-    UpstreamUnresponsive: "A mirror, or a stream with sources, that has not heard from its upstream for minutes.",
-    MirrorAhead: "A mirror with a higher last sequence than its upstream.",
-    ConsumerAhead: "A consumer whose position is beyond the last sequence of its stream.",
+    /// The kind of a finding.
+    Kind {
+        StreamUnreachable = STREAM_UNREACHABLE,
+        NoLeader = NO_LEADER,
+        R1Stream = R1_STREAM,
+        MemoryStream = MEMORY_STREAM,
+        ReplicaDivergence = REPLICA_DIVERGENCE,
+        R2Stream = R2_STREAM,
+        UnderReplicated = UNDER_REPLICATED,
+        ReplicaOffline = REPLICA_OFFLINE,
+        ReplicaBehind = REPLICA_BEHIND,
+        ReplicaUnresponsive = REPLICA_UNRESPONSIVE,
+        R1Consumer = R1_CONSUMER,
+        MemoryConsumer = MEMORY_CONSUMER,
+        ConsumerUnreachable = CONSUMER_UNREACHABLE,
+        BackupMissing = BACKUP_MISSING,
+        BackupStale = BACKUP_STALE,
+        BackupAhead = BACKUP_AHEAD,
+        BackupOfEarlierStream = BACKUP_OF_EARLIER_STREAM,
+        BackupIncomplete = BACKUP_INCOMPLETE,
+        BackupUnsealed = BACKUP_UNSEALED,
+        BackupUnfinished = BACKUP_UNFINISHED,
+        BackupUnusable = BACKUP_UNUSABLE,
+        BackupReplaced = BACKUP_REPLACED,
+        SyncInterval = SYNC_INTERVAL,
+        OneRegion = ONE_REGION,
+        UpstreamUnresponsive = UPSTREAM_UNRESPONSIVE,
+        MirrorAhead = MIRROR_AHEAD,
+        ConsumerAhead = CONSUMER_AHEAD,
+    }
 }
 
 /// A finding.
@@ -85,6 +101,11 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Whether it is about a repair, whose outcome a later audit has to show.
+    pub fn is_undecided(&self) -> bool {
+        self.kind == Kind::UnderReplicated && self.severity < Severity::Critical
+    }
+
     pub(super) fn new(severity: Severity, kind: Kind, detail: String) -> Self {
         Self {
             severity,
@@ -126,11 +147,5 @@ impl Severity {
             Self::Warning => "warning",
             Self::Critical => "critical",
         }
-    }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
     }
 }

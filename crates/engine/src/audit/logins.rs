@@ -4,7 +4,8 @@
 use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences;
 use super::backups::AccountBackups;
-use super::facts::{Facts, StreamFacts, Unchecked};
+use super::facts::{Facts, StreamFacts};
+use super::unchecked::Unchecked;
 use crate::jetstream::Connection;
 
 #[derive(Default)]
@@ -38,11 +39,21 @@ impl LoginLosses {
 
     /// Adds the losses that the system account has not found. Returns what the login has not checked.
     pub(crate) fn add_to(mut self, absences: &mut Vec<Absence>) -> Vec<Unchecked> {
+        for known in absences.iter_mut() {
+            let same = self
+                .losses
+                .iter()
+                .find(|loss| loss.stream == known.stream && loss.kind == known.kind);
+            // Only the login lists the sequences of a stream with gaps.
+            if let Some(loss) = same {
+                known.remainder.clone_from(&loss.remainder);
+            }
+        }
         self.losses.retain(|loss| {
             !absences.iter().any(|known| {
                 known.stream == loss.stream
                     && known.kind == loss.kind
-                    && known.severity == loss.severity
+                    && (known.extent, known.severity) == (loss.extent, loss.severity)
             })
         });
         absences.extend(self.losses);

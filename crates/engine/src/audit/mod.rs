@@ -17,7 +17,6 @@ mod check_servers;
 mod check_upstreams;
 mod collect;
 mod collect_upstreams;
-mod compat;
 mod confirmation;
 mod coverage;
 mod dismissal;
@@ -29,8 +28,10 @@ mod omission;
 mod pair;
 mod predecessors;
 mod reader;
+mod remainder;
 mod replica_counts;
 mod replica_histories;
+mod restarts;
 mod rules;
 mod search;
 
@@ -42,45 +43,46 @@ mod system_backups;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tiers;
+mod unchecked;
 mod unsaved;
 mod upstreams;
 
 pub use absence::{Absence, AbsenceKind};
-pub use absences::find_absences;
 pub(crate) use absences::{Lack, describe_lacks};
 pub(crate) use account_names::account_names;
+pub use all_accounts::SystemAudit;
 #[cfg(test)]
 pub(crate) use all_accounts::audit_observation;
-#[doc(hidden)]
-pub use all_accounts::audit_system_with;
+pub use all_accounts::audit_system;
 pub(crate) use all_accounts::compare_with_backups;
-pub use all_accounts::{AccountAudit, SystemAudit, audit_system};
-pub use backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
-#[doc(hidden)]
+pub(crate) use backups::AccountBackups;
+pub use backups::{Backup, BackupContent, Backups, RejectedBackup};
 pub use check::allow_single_replicas;
 pub use check::check;
 pub use check_cluster::Resilience;
 pub use check_obstacles::check_room;
 pub use collect::observe;
-#[doc(hidden)]
 pub use confirmation::{Confirmation, ConfirmationFile, Extent, is_same_consumer};
-pub use coverage::{BackupCoverage, age, coverage, messages_since};
-#[doc(hidden)]
+pub use coverage::{age, coverage, messages_since};
 pub use dismissal::acceptance_of;
 pub(crate) use dismissal::{is_account_dismissed, is_dismissed};
-pub use facts::{Facts, StreamFacts, Unchecked};
+pub use facts::{Facts, StreamFacts};
 pub use finding::{Finding, Kind, Severity};
 pub(crate) use logins::LoginLosses;
 pub(crate) use obstacles::{Obstacle, describe_hidden_obstacles, find_obstacles};
 pub(crate) use omission::REGROWN;
-pub use replica_counts::Agreement;
+pub(crate) use reader::SystemView;
 pub(crate) use replica_histories::{Difference, compare_replicas};
+pub(crate) use restarts::{find_login_gap, has_restarted_since, read_settings, starts_of};
 pub use rules::Rules;
-pub use search::{find_backups, find_backups_of, newest_backup};
+pub use search::{find_backups_of, newest_backup};
 pub(crate) use surveyed::facts_of;
 
 pub use system::{SystemFinding, SystemKind, check_system};
 pub(crate) use system_backups::SavedSystem;
 pub use system_backups::{SavedAccount, SystemBackups};
 pub(crate) use text::span_text;
-pub use upstreams::{MirrorProgress, Upstream};
+pub(crate) use tiers::TierCheck;
+pub use unchecked::Unchecked;
+pub use upstreams::Upstream;

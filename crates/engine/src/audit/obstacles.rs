@@ -5,9 +5,9 @@ use semver::Version;
 use super::finding::Severity;
 use super::text::{names, size};
 use crate::copies::StreamKey;
-use crate::jetstream::AccountTotals;
+use crate::jetstream::{AccountTotals, Usage};
 use crate::survey::{Health, Room, SeenStream, Survey};
-use lifeboat_archive::model::config::Storage;
+use lifeboat_archive::internal::model::config::Storage;
 
 /// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.
 const ALMOST_FULL: u128 = 90;
@@ -24,6 +24,8 @@ pub(crate) enum Obstacle {
     AccountLimit {
         /// Not set in the audit of one account.
         id: Option<String>,
+        /// The number of replicas of the streams that it applies to, if the account has tiers.
+        tier: Option<u64>,
         room: Room,
     },
     /// The replica takes no further message until its server restarts.
@@ -60,8 +62,10 @@ impl Obstacle {
             Self::ServerLimit { node, room } => {
                 room.store == seen.store() && seen.replicas.contains_key(node)
             }
-            Self::AccountLimit { id, room } => {
-                room.store == seen.store() && id.as_ref() == Some(&key.account)
+            Self::AccountLimit { id, tier, room } => {
+                let is_in_tier =
+                    tier.is_none_or(|replicas| replicas == seen.info.settings().replicas());
+                room.store == seen.store() && id.as_ref() == Some(&key.account) && is_in_tier
             }
             Self::WriteError { stream, .. } => stream == key,
         }
@@ -87,12 +91,17 @@ impl Obstacle {
                 Storage::File => at_limit(node, room, "max_file_store"),
                 Storage::Memory => at_limit(node, room, "max_memory_store"),
             },
-            Self::AccountLimit { id: None, room } => {
-                at_limit("the account", room, room.store.usage_key())
-            }
-            Self::AccountLimit { id: Some(id), room } => {
-                let name = survey.accounts.get(id).unwrap_or(id);
-                at_limit(&format!("account {name}"), room, room.store.usage_key())
+            Self::AccountLimit { id, tier, room } => {
+                let account = match id {
+                    Some(id) => format!("account {}", survey.accounts.get(id).unwrap_or(id)),
+                    None => String::from("the account"),
+                };
+                let tier = tier.map(|replicas| format!("tier R{replicas} of "));
+                at_limit(
+                    &(tier.unwrap_or_default() + &account),
+                    room,
+                    room.store.usage_key(),
+                )
             }
             Self::WriteError { node, error, .. } => {
                 format!("{node} can't write to its disk ({error})")
@@ -115,23 +124,39 @@ fn is_scarce(room: &Room) -> bool {
     room.percent_used() >= ALMOST_FULL
 }
 
-/// Finds the fullest limit that an account reports to its own login.
-pub(super) fn find_account_limit(totals: &AccountTotals) -> Option<Obstacle> {
-    let usage = &totals.usage;
-    let room = |store, used, limit: i64| Room {
+/// Finds the fullest limit that an account reports to its own login, or that of each tier.
+pub(super) fn find_account_limits(totals: &AccountTotals, id: Option<&String>) -> Vec<Obstacle> {
+    let tiers = totals.tiers.iter().filter_map(|(name, usage)| {
+        let replicas = name.strip_prefix('R')?.parse().ok()?;
+        Some((Some(replicas), usage))
+    });
+    let limits = tiers
+        .chain([(None, &totals.usage)])
+        .filter_map(|(tier, usage)| {
+            Some(Obstacle::AccountLimit {
+                id: id.cloned(),
+                tier,
+                room: find_scarce_room(usage, tier.unwrap_or(1))?,
+            })
+        });
+    limits.collect()
+}
+
+/// Servers report the bytes of all replicas, but the limit of a tier applies to each replica.
+fn find_scarce_room(usage: &Usage, replicas: u64) -> Option<Room> {
+    let room = |store, used: u64, limit: i64| Room {
         store,
-        used,
+        used: used / replicas.max(1),
         limit: limit.try_into().unwrap_or(0),
     };
     let rooms = [
         room(Storage::File, usage.storage, usage.limits.max_storage),
         room(Storage::Memory, usage.memory, usage.limits.max_memory),
     ];
-    let room = rooms
+    rooms
         .into_iter()
         .filter(is_scarce)
-        .max_by_key(|room| room.percent_used())?;
-    Some(Obstacle::AccountLimit { id: None, room })
+        .max_by_key(|room| room.percent_used())
 }
 
 pub(crate) fn find_obstacles(survey: &Survey, health: &Health) -> Vec<Obstacle> {
@@ -148,6 +173,7 @@ pub(crate) fn find_obstacles(survey: &Survey, health: &Health) -> Vec<Obstacle> 
         for room in survey.roll_call.rooms_of_account(id).filter(is_scarce) {
             obstacles.push(Obstacle::AccountLimit {
                 id: Some(id.clone()),
+                tier: None,
                 room,
             });
         }
@@ -178,16 +204,6 @@ pub(crate) fn describe_hidden_obstacles(survey: &Survey) -> Vec<String> {
     let old_servers = names(old_servers.map(|server| server.name.as_str()), "");
     if !old_servers.is_empty() {
         hidden.push(format!("whether a disk is full, because servers before 2.14 report neither free space nor failed writes; run `df` on {old_servers}"));
-    }
-    let tiered = survey
-        .accounts
-        .iter()
-        .filter(|(id, _)| call.rooms_of_account(id).all(|room| room.limit == 0));
-    let tiered = names(tiered.map(|(_, name)| name.as_str()), "");
-    if !tiered.is_empty() {
-        hidden.push(format!(
-            "the limits of accounts with tiers, which `nats account info` shows: {tiered}"
-        ));
     }
     hidden
 }

@@ -1,13 +1,10 @@
 //! Says why the comparison of a stream with its backups has left a question open.
 
 use crate::continuity::Unread;
-use lifeboat_archive::model::continuity::{Doubt, Probe};
+use lifeboat_archive::internal::model::continuity::{Doubt, Probe};
+use lifeboat_archive::internal::model::finding::{Topic, topics};
 
-pub(super) const STORAGE_LIMITS: &str =
-    "whether the backups fit into the storage limits; a restore with --dry-run checks that";
 pub(super) const UNDECIDED: &str = "it is undecided";
-/// Follows the number of messages that an unusual doubt concerns.
-pub(super) const IN_BACKUP: &str = "in its backup of";
 /// What the system account can't see in a stream.
 pub(crate) const REGROWN: &str = "were rolled back or purged and have grown again";
 
@@ -25,6 +22,8 @@ pub(super) enum Omission {
 }
 
 impl Omission {
+    pub(super) const UNCOMPARED_KEYS: Self = Self::Undecided(Doubt::UncomparedKeys);
+
     pub(super) fn of_failure(probe: Probe, unread: Unread) -> Self {
         if probe == Probe::Copies {
             Self::UnreadCopy(unread)
@@ -41,6 +40,21 @@ impl Omission {
         )
     }
 
+    /// Returns its topic, if it can hide a loss and is no part of ordinary work.
+    pub(super) fn gap(self) -> Option<Topic> {
+        match self {
+            Self::OpenIncident => Some(topics::UNCHECKED_INCIDENT),
+            Self::UnreadMessages(Unread::Denied) => Some(topics::UNREAD_MESSAGES),
+            Self::RecreatedEarlier
+            | Self::UnreadMessages(Unread::Silent)
+            | Self::UnreadCopy(_)
+            | Self::UnknownAccount
+            | Self::ConfirmedLoss
+            | Self::AllowedDeletions
+            | Self::Undecided(_) => None,
+        }
+    }
+
     /// Whether every audit through the system account has it, and says so once.
     pub(super) fn needs_login(self) -> bool {
         matches!(
@@ -49,13 +63,17 @@ impl Omission {
         )
     }
 
+    pub(super) fn is_undecided(self) -> bool {
+        matches!(self, Self::Undecided(_) | Self::AllowedDeletions)
+    }
+
     pub(super) fn remark_about(self, streams: &[String]) -> String {
         let remark = format!("{}: {}", self.describe(), streams.join(", "));
         if self == Self::Undecided(Doubt::EditedLimits) {
             format!(
                 "{UNDECIDED} {remark}; to get them back, raise the limit and run `lifeboat restore stream` with --if-exists replace --keep-newer"
             )
-        } else if matches!(self, Self::Undecided(_) | Self::AllowedDeletions) {
+        } else if self.is_undecided() {
             format!("{UNDECIDED} {remark}")
         } else {
             remark

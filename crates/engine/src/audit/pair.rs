@@ -9,16 +9,16 @@ use std::collections::BTreeSet;
 
 use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent};
+use super::confirmation::Extent;
 use super::dismissal::acceptance_of;
 use super::facts::StreamFacts;
-use super::finding::Severity;
 use super::omission::Omission;
 use super::reader::Reader;
 use crate::backup::Baseline;
 use crate::links::is_set_back;
-use lifeboat_archive::model::{Identity, count};
+use lifeboat_archive::internal::model::{Identity, count};
 
-/// The most earlier backups of a stream for which a message is read.
+/// The most earlier backups of a stream whose keys and copies are compared.
 pub(super) const MAX_EARLIER_READS: usize = 7;
 
 /// A stream and one of its backups, at first the newest.
@@ -43,6 +43,12 @@ pub(super) struct Comparison {
 }
 
 impl Comparison {
+    pub(super) fn has_stake_in(&self, omission: Omission) -> bool {
+        self.stake
+            .as_ref()
+            .is_some_and(|(doubt, _)| *doubt == omission)
+    }
+
     /// Names the stream in the remark about an omission.
     pub(super) fn label_for(&self, omission: Omission) -> String {
         match &self.stake {
@@ -85,7 +91,7 @@ impl<'a> Pair<'a> {
             );
             result
                 .absences
-                .push(self.absence(AbsenceKind::StreamGone, &what, Severity::Critical));
+                .push(self.absence(AbsenceKind::StreamGone, &what));
         }
         for confirmed in result.absences.extract_if(.., |absence| {
             absence.is_confirmed(&self.content.confirmations)
@@ -110,8 +116,8 @@ impl<'a> Pair<'a> {
             && is_set_back(connection, info).await
         {
             let what = "it was set back with its upstream, and counts more messages than it has";
-            let severity = losses::severity_of(info.state.last_seq < self.backup.last_sequence);
-            result.absences.push(self.messages_gone(what, severity));
+            let extent = Extent::of_messages(info.state.last_seq < self.backup.last_sequence);
+            result.absences.push(self.messages_gone(what, extent));
         } else {
             Box::pin(self.compare_messages(stream, info, result)).await;
         }
@@ -121,14 +127,13 @@ impl<'a> Pair<'a> {
         std::ptr::eq(self.baseline, &self.content.baseline)
     }
 
-    fn absence(self, kind: AbsenceKind, what: &str, severity: Severity) -> Absence {
+    fn absence(self, kind: AbsenceKind, what: &str) -> Absence {
         let (time, path) = (self.backup.taken_at_second(), self.backup.path.display());
         let detail = format!(
             "{what}; restore its backup of {time} at {path}, or {}",
             acceptance_of(&self.reader.label(self.name))
         );
         Absence {
-            severity,
             evidence: Some((self.backup.clone(), what.to_owned())),
             shown_until: Some(self.backup.taken_at),
             is_observed: true,

@@ -7,7 +7,7 @@ use crate::jetstream::{
     Connection, ConsumerList, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE, StreamInfo,
 };
 use crate::survey::Survey;
-use lifeboat_archive::model::continuity::{CopyPosition, Sighting};
+use lifeboat_archive::internal::model::continuity::{CopyPosition, Sighting};
 
 /// How streams are read.
 #[derive(Clone, Copy)]
@@ -19,13 +19,13 @@ pub(super) enum Reader<'a> {
 
 /// What the system account has seen of an account.
 #[derive(Clone, Copy)]
-pub(super) struct SystemView<'a> {
-    pub(super) survey: &'a Survey,
-    pub(super) id: &'a str,
-    pub(super) name: &'a str,
-    pub(super) max_payload: u64,
+pub(crate) struct SystemView<'a> {
+    pub(crate) survey: &'a Survey,
+    pub(crate) id: &'a str,
+    pub(crate) name: &'a str,
+    pub(crate) max_payload: u64,
     /// Whether a login has compared the account too, and has named what stays open.
-    pub(super) is_read_by_login: bool,
+    pub(crate) is_read_by_login: bool,
 }
 
 impl SystemView<'_> {

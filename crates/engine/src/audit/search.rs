@@ -10,37 +10,26 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::backups::{AccountBackups, Backup, Backups, Candidate, RejectedBackup};
+use super::backups::{AccountBackups, Backup, Candidate, RejectedBackup};
 use super::candidates::{Candidates, Reading, SALVAGE, read_earlier_gaps};
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::model::{NameFilter, Origin, parse_time_ns};
-use lifeboat_archive::offline::{
-    AccountFiles, BackupFiles, Manifest, OfflineError, PARTIAL_PREFIX, SystemFiles, SystemRecord,
+use lifeboat_archive::internal::files::PARTIAL_PREFIX;
+use lifeboat_archive::internal::model::{NameFilter, Origin, parse_time_ns};
+use lifeboat_archive::internal::offline::{
+    AccountFiles, BackupFiles, Manifest, OfflineError, SystemFiles, SystemRecord,
 };
-use lifeboat_archive::{BackupLayout, ReadCallback, files};
+use lifeboat_archive::internal::{BackupLayout, ReadCallback, files};
 
 /// The maximum depth of the search: a directory contains accounts, and these contain streams. Users may add a
 /// level, for example one directory per day.
 const MAX_DEPTH: usize = 4;
 
-/// Finds the backups of the selected streams in directories. Each directory may be the backup of a stream or an
+/// Finds an account's backups of the selected streams in directories. Each directory may be the backup of a stream or an
 /// account, or contain several backups.
 ///
 /// # Errors
 /// When one of the directories cannot be read, or contains a backup in a newer format.
-pub fn find_backups(
-    directories: &[PathBuf],
-    names: &NameFilter,
-    on_read: Option<&ReadCallback>,
-) -> Result<Backups, OfflineError> {
-    find_backups_of(&Origin::default(), directories, names, on_read).map(|found| found.backups)
-}
-
-/// Like [`find_backups`], without the backups of other accounts.
-///
-/// # Errors
-/// See [`find_backups`].
 pub fn find_backups_of(
     account: &Origin,
     directories: &[PathBuf],

@@ -2,7 +2,6 @@
 //! no stream can be listed, created or restored.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -10,7 +9,7 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 
 use super::facts::{Facts, StreamFacts};
-use super::finding::Severity;
+use super::finding::{Severity, kinds};
 use super::settling::PACE;
 use crate::jetstream::{Connection, MetaGroup, PeerInfo, RequestError};
 use crate::survey::{Quorum, Watched, watch};
@@ -18,88 +17,24 @@ use crate::survey::{Quorum, Watched, watch};
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);
 
-/// What is wrong with the servers as a whole. These findings are beside those of [`Kind`](super::Kind).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum SystemKind {
-    /// A member of the meta group does not respond.
-    MetaMemberGone,
-    /// The meta group has no leader.
-    NoMetaLeader,
-    /// A member of the meta group has turned JetStream off.
-    JetstreamOff,
-    /// The storage of a server or an account is almost used up.
-    StorageFull,
-    /// Servers lack an account, or can't use its JWT.
-    AccountMissing,
-    /// A server has not started its replica of a stream.
-    ReplicaStopped,
-    /// A replicated stream survives no further failure.
-    QuorumAtRisk,
-    /// No server can replace a replica.
-    NoSpare,
-    /// Servers have an older JWT of an account than its backup.
-    JwtOutdated,
-    /// A server has failed to write a stream or a consumer to its disk.
-    WriteFailed,
-}
-
-impl SystemKind {
-    /// All kinds with their descriptions.
-    pub const ALL: &[(Self, &str)] = &[
-        (
-            Self::MetaMemberGone,
-            "A server that does not respond, but still counts for the quorum of the meta group.",
-        ),
-        (
-            Self::NoMetaLeader,
-            "A meta group without a leader, or without a quorum.",
-        ),
-        (
-            Self::JetstreamOff,
-            "A member of the meta group that has turned JetStream off, as servers do when a disk is full.",
-        ),
-        (
-            Self::StorageFull,
-            "A server or an account that uses 90% of its limit for file or memory storage.",
-        ),
-        (
-            Self::AccountMissing,
-            "An account whose JWT is lost or has expired, or that has streams and no configuration.",
-        ),
-        (
-            Self::ReplicaStopped,
-            "A replica that its server has not started, or that is in no Raft group.",
-        ),
-        (
-            Self::QuorumAtRisk,
-            "A stream with three or more replicas that survives no further failure, or has lost its quorum.",
-        ),
-        (
-            Self::NoSpare,
-            "Replicated streams for which no further server meets the placement.",
-        ),
-        (
-            Self::JwtOutdated,
-            "An account of which the servers have an older JWT than a backup.",
-        ),
-        (
-            Self::WriteFailed,
-            "A replica that takes no messages, because its server has failed to write to its disk.",
-        ),
-    ];
-}
-
-impl fmt::Display for SystemKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.serialize(f)
+kinds! {
+    /// What is wrong with the servers as a whole. These findings are beside those of [`Kind`](super::Kind).
+    SystemKind {
+        MetaMemberGone = META_MEMBER_GONE,
+        NoMetaLeader = NO_META_LEADER,
+        JetstreamOff = JETSTREAM_OFF,
+        StorageFull = STORAGE_FULL,
+        AccountMissing = ACCOUNT_MISSING,
+        ReplicaStopped = REPLICA_STOPPED,
+        QuorumAtRisk = QUORUM_AT_RISK,
+        NoSpare = NO_SPARE,
+        JwtOutdated = JWT_OUTDATED,
+        WriteFailed = WRITE_FAILED,
     }
 }
 
 /// A finding about a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SystemFinding {
     /// The severity.
     pub severity: Severity,

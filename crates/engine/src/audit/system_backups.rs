@@ -19,42 +19,40 @@ use super::omission::UNDECIDED;
 use super::pair::MAX_EARLIER_READS;
 use super::reader::Reader;
 use super::search::Search;
+use super::unchecked::Unchecked;
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
-use lifeboat_archive::ReadCallback;
-use lifeboat_archive::model::{Identity, NameFilter, Origin, count, parse_time_ns};
-use lifeboat_archive::offline::{OfflineError, SystemRecord};
+use lifeboat_archive::internal::ReadCallback;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::model::{Identity, NameFilter, Origin, count, parse_time_ns};
+use lifeboat_archive::internal::offline::{OfflineError, SystemRecord};
 
 pub(super) const NO_BACKUP: &str = "streams that were lost, because none exists and no backup was found; check the paths of the backups";
 
 /// What the backups and repositories of an account contain.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct SavedAccount {
     /// The backups.
     pub found: AccountBackups,
     /// The open incidents of its repositories.
     pub incidents: Vec<Absence>,
     /// The losses that its repositories have recorded as intended.
-    #[doc(hidden)]
     pub confirmations: Vec<Confirmation>,
     /// Descriptions of the points that its repositories hold.
-    #[doc(hidden)]
     pub holds: Vec<String>,
     /// The number of the newest point of each repository.
-    #[doc(hidden)]
     pub newest_points: BTreeMap<PathBuf, u64>,
     /// Those of them that are encrypted.
-    #[doc(hidden)]
     pub encrypted: BTreeSet<PathBuf>,
+    /// The streams that have open incidents whose points were not added.
+    pub skipped_incidents: BTreeSet<String>,
     /// The value of `--at` for the points of streams with incidents, by stream and time. Any value selects the others.
     pub(crate) moments: BTreeMap<(String, OffsetDateTime), String>,
 }
 
 impl SavedAccount {
     /// Adds a stream of a repository's point, which `--at moment` selects.
-    #[doc(hidden)]
     pub fn add_point(
         &mut self,
         stream: &str,
@@ -79,7 +77,6 @@ impl SavedAccount {
     }
 
     /// Adds the messages that an open incident has counted as lost of an added point, such as `3 messages that its limits do not remove`.
-    #[doc(hidden)]
     pub fn add_loss(&mut self, stream: &str, point: OffsetDateTime, loss: String) {
         if let Some(content) = self.found.contents.get_mut(stream) {
             content.recorded_losses.insert(point, loss);
@@ -126,9 +123,18 @@ impl SavedAccount {
             ));
         }
         if !self.holds.is_empty() {
-            facts.skip_check(format!(
+            let what = format!(
                 "{UNDECIDED} whether messages were lost after {}",
                 self.holds.join("; ")
+            );
+            facts.unchecked.push(Unchecked::skipped(what).routine());
+        }
+        if !self.skipped_incidents.is_empty() {
+            let streams = self.skipped_incidents.iter();
+            facts.unchecked.push(Unchecked::gap_in(
+                topics::UNCHECKED_INCIDENT,
+                "the older open incidents of these streams, which `lifeboat audit` lists",
+                streams.map(|stream| reader.label(stream)).collect(),
             ));
         }
         let backups = facts.backups.insert(self.found.backups.clone());
@@ -147,7 +153,8 @@ impl SavedAccount {
                 .filter(|one| names.matches(&one.stream))
                 .cloned(),
         );
-        // Metrics have one series for each.
+        // Metrics have one series for each. The largest loss stays.
+        absences.sort_by_key(|absence| std::cmp::Reverse(absence.extent));
         let key = |one: &Absence| {
             (
                 one.kind,
@@ -253,7 +260,7 @@ impl SystemBackups {
         }));
         for (path, record) in std::mem::take(&mut search.systems).into_iter().rev() {
             match record {
-                Ok(record) => backups.add_system(system, (path, None), record),
+                Ok(record) => backups.add_system(system, path, None, record),
                 Err(error) if error.is_unsupported() => return Err(error),
                 Err(error) => backups.ignored.push(error.to_string()),
             }
@@ -293,11 +300,11 @@ impl SystemBackups {
     }
 
     /// Adds the record of a backup or a repository, of this system or of another.
-    #[doc(hidden)]
     pub fn add_system(
         &mut self,
         system: &Origin,
-        (location, point): (PathBuf, Option<u64>),
+        location: PathBuf,
+        point: Option<u64>,
         record: SystemRecord,
     ) {
         let saved = SavedSystem {
@@ -317,7 +324,6 @@ impl SystemBackups {
 
     /// Rejects the streams that the record at a location lists, and of which neither it nor a later backup has a copy. Its
     /// streams have to be added before.
-    #[doc(hidden)]
     pub fn reject_absent(&mut self, location: &Path) {
         for system in self.systems.iter().filter(|one| one.location == location) {
             // The times of manifests can be rounded down.

@@ -14,7 +14,7 @@ use super::coverage::{BackupCoverage, coverage, messages_since};
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::rules::Rules;
-use super::{MirrorProgress, Upstream};
+use super::upstreams::{MirrorProgress, Upstream};
 use crate::jetstream::{ReplicaState, UpstreamInfo};
 use crate::survey::Replica;
 
@@ -158,7 +158,24 @@ fn reports_a_stream_that_is_younger_than_its_backup() {
     let mut restored = month_old;
     let info = restored.streams[0].info.as_mut().unwrap();
     info.state.first_ts = Some(NOW - Duration::from_secs(24 * 3600 * 60));
-    assert_eq!(check_kinds(&restored), []);
+    assert_eq!(
+        check_kinds(&restored),
+        [(Severity::Warning, Kind::BackupStale)]
+    );
+}
+
+#[test]
+fn backup_is_stale_after_a_week_if_its_stream_has_newer_messages() {
+    let found = |days: i64, last_sequence| {
+        check_kinds(&with_backup(
+            facts(healthy_stream()),
+            24 * days,
+            last_sequence,
+        ))
+    };
+    assert_eq!(found(6, 11), []);
+    assert_eq!(found(8, 12), []);
+    assert_eq!(found(8, 11), [(Severity::Warning, Kind::BackupStale)]);
 }
 
 #[test]
@@ -198,13 +215,14 @@ fn reports_unhealthy_replicas_by_node() {
         nodes,
         [
             (Kind::UnderReplicated, None),
+            (Kind::UnderReplicated, Some("n3")),
             (Kind::ReplicaOffline, Some("n2")),
             (Kind::ReplicaBehind, Some("n3")),
             (Kind::ReplicaBehind, Some("n4")),
         ]
     );
     assert!(found[0].detail.starts_with("4 of 5 replicas"));
-    assert!(found[3].detail.ends_with("2 operations behind"));
+    assert!(found[4].detail.ends_with("2 operations behind"));
     let two = stream(2, &json!([{ "name": "n2", "current": true }]));
     assert_eq!(
         check_kinds(&facts(two)),
@@ -291,6 +309,7 @@ fn incomplete_replica_reported_as_current_is_critical_without_a_backup() {
         check_kinds(&facts(with_n3_messages(behind, Some(8)))),
         [
             (Severity::Warning, unequal),
+            (Severity::Warning, Kind::UnderReplicated),
             (Severity::Warning, Kind::ReplicaBehind)
         ]
     );
@@ -302,7 +321,8 @@ fn replicas_within_the_thresholds_are_accepted() {
         { "name": "n2", "current": false, "lag": 40, "active": 3_000_000_000_u64 },
         { "name": "n3", "current": true, "lag": 3, "active": 20_000_000_000_u64 },
     ]);
-    let facts = facts(stream(3, &followers));
+    let mut facts = facts(stream(3, &followers));
+    facts.streams[0].info.as_mut().unwrap().state.last_seq = 1000;
     let found = |max_lag, seconds: Option<u64>| {
         let rules = Rules {
             max_lag,

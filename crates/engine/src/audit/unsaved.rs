@@ -32,6 +32,14 @@ impl SystemBackups {
         }
     }
 
+    /// Whether a stream of an account has a backup, or the backup of a system has found the account without streams.
+    pub(crate) fn has_account(&self, id: &str) -> bool {
+        let entry = (self.systems.iter().rev()).find_map(|system| system.record.accounts.get(id));
+        let was_empty =
+            entry.is_some_and(|entry| entry.streams.is_empty() && !entry.has_other_streams);
+        was_empty || self.accounts.get(id).is_some_and(|saved| !saved.is_empty())
+    }
+
     /// Returns the names of the accounts whose JWTs the servers lack: those of the newest backup, and those of only older ones.
     pub(crate) fn split_lost_jwts(
         &self,

@@ -29,11 +29,6 @@ impl MirrorProgress {
     pub fn behind(self) -> u64 {
         self.upstream.saturating_sub(self.after)
     }
-
-    /// Returns the number of sequences that only the mirror has.
-    pub fn ahead(self) -> u64 {
-        self.before.saturating_sub(self.upstream)
-    }
 }
 
 impl Upstream {

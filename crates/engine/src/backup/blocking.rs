@@ -24,7 +24,6 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
 }
 
 /// Reads chunks as one continuous input.
-#[doc(hidden)]
 pub struct ChunkReader {
     chunks: Receiver<Bytes>,
     chunk: Bytes,

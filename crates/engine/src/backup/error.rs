@@ -4,8 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::jetstream::RequestError;
-use lifeboat_archive::ArchiveError;
-use lifeboat_archive::offline::OfflineError;
+use lifeboat_archive::internal::ArchiveError;
+use lifeboat_archive::internal::offline::OfflineError;
 
 /// The result of a backup or restore function.
 pub type Result<T, E = BackupError> = std::result::Result<T, E>;
@@ -300,7 +300,6 @@ impl BackupError {
     }
 
     /// Whether a restored stream may be complete, although its comparison did not finish.
-    #[doc(hidden)]
     pub fn is_comparison_incomplete(&self) -> bool {
         matches!(self, Self::ComparisonIncomplete { .. })
     }
@@ -333,7 +332,7 @@ impl BackupError {
 }
 
 pub(super) fn check_name(stream: &str) -> Result<()> {
-    if lifeboat_archive::is_valid_name(stream) {
+    if lifeboat_archive::internal::is_valid_name(stream) {
         return Ok(());
     }
     Err(BackupError::InvalidInput(format!(

@@ -1,10 +1,14 @@
 //! The options of backups and restores.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use futures_util::future::BoxFuture;
+
+use super::error::Result;
 use super::overrides::Overrides;
-use crate::jetstream::{RestoreTuning, SnapshotOptions};
-use lifeboat_archive::model::NameFilter;
+use crate::jetstream::{Connection, RestoreTuning, SnapshotOptions};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::Allowances;
 
 /// How to back up a stream.
 #[derive(Debug, Clone, Copy)]
@@ -13,6 +17,8 @@ pub struct BackupOptions {
     pub snapshot: SnapshotOptions,
     /// Number of retries after a failed snapshot.
     pub retries: u32,
+    /// Whether no worker passes jobs on to a queue. A queue that is too busy to follow then leaves the backup complete.
+    pub accepts_jobs_in_transit: bool,
 }
 
 impl Default for BackupOptions {
@@ -20,6 +26,7 @@ impl Default for BackupOptions {
         Self {
             snapshot: SnapshotOptions::default(),
             retries: 5,
+            accepts_jobs_in_transit: false,
         }
     }
 }
@@ -44,12 +51,16 @@ pub struct RestoreOptions {
     pub overrides: Overrides,
     /// What to do if the stream exists.
     pub if_exists: IfExists,
+    /// Without this, the newer messages of a replaced stream stay in the directory where that is saved.
+    pub keep_newer: Option<KeepNewer>,
     /// Whether to compare every replica with the backup, or only the leader.
     pub every_replica: bool,
     /// Where to save a stream that is replaced. By default, next to the backup.
     pub keep_old: Option<PathBuf>,
     /// The size and number of chunks in flight. By default, suitable for the connection.
     pub tuning: Option<RestoreTuning>,
+    /// The harms that the user accepts. Any other harm refuses the restore.
+    pub allowances: Allowances,
 }
 
 impl Default for RestoreOptions {
@@ -57,9 +68,11 @@ impl Default for RestoreOptions {
         Self {
             overrides: Overrides::default(),
             if_exists: IfExists::Fail,
+            keep_newer: None,
             every_replica: true,
             keep_old: None,
             tuning: None,
+            allowances: Allowances::default(),
         }
     }
 }
@@ -76,16 +89,17 @@ pub enum IfExists {
     Replace,
 }
 
-/// What happens to the messages that a replaced stream has, and its backup lacks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum NewerMessages {
-    /// They stay in the directory where the replaced stream is saved.
-    #[default]
-    Leave,
-    /// They follow the messages of the backup, before clients can publish again.
-    Keep,
+/// Makes a replacement keep the existing stream, and add what that lacks. `KeepNewer::default()` creates the value.
+#[derive(Debug, Clone)]
+pub struct KeepNewer {
+    /// A plan backs the stream up to predict the merge. It can't call that code directly, because backups use plans.
+    pub(crate) back_up: BackUp,
+    /// The one consumer that a replacement takes from its backup, in place of the messages.
+    pub(crate) only_consumer: Option<String>,
 }
+
+/// Backs a stream up to a directory, and returns what that lacks.
+type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Result<Vec<String>>>;
 
 /// How to restore an account.
 #[derive(Debug, Clone)]

@@ -8,9 +8,9 @@ use super::error::{BackupError, Result};
 use super::restore_marker::remove_marker;
 use super::subject_guard::restore_subjects;
 
-use lifeboat_archive::model::RetentionPolicy;
-use lifeboat_archive::model::config::{ConfigKind, StreamConfig};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_archive::internal::model::config::{ConfigKind, StreamConfig};
+use lifeboat_archive::internal::model::did_you_mean;
 
 /// Changes to the configuration of a restored stream.
 #[derive(Debug, Clone, Default)]
@@ -30,6 +30,11 @@ pub struct Overrides {
 }
 
 impl Overrides {
+    /// Whether `--set` names a field.
+    pub(super) fn sets(&self, field: &str) -> bool {
+        self.set.iter().any(|(name, _)| name == field)
+    }
+
     /// Returns the configuration to restore with.
     pub fn apply(&self, original: &Map<String, Value>) -> Result<Map<String, Value>> {
         let name = original.get("name").cloned().unwrap_or_default();

@@ -3,7 +3,7 @@
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::jetstream::{Connection, KnownSizes, StreamInfo};
-use lifeboat_archive::{Archive, Level, Message, Scan, Sequences};
+use lifeboat_archive::internal::{Archive, Level, Message, Scan, Sequences};
 
 /// The bytes that a stream with memory storage counts for a message, in addition to its content.
 const MEMORY_OVERHEAD: usize = 16;
@@ -21,7 +21,8 @@ pub(super) fn counted_bytes(message: &Message<'_>, is_in_memory: bool) -> u64 {
 pub(super) async fn learn_from_archive(
     connection: &Connection,
     info: &StreamInfo,
-    (archive, scan): (Archive, &Scan),
+    archive: Archive,
+    scan: &Scan,
 ) -> Result<()> {
     let stream = info.name();
     if !connection.is_behind_leaf(stream) {

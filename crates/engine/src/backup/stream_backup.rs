@@ -8,9 +8,11 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{Assessment, BackupFiles, Resumption, assess, assess_scan};
-use lifeboat_archive::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::{
+    Assessment, BackupFiles, Resumption, assess, assess_scan,
+};
+use lifeboat_archive::internal::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
 
 /// A verified backup.
 #[derive(Debug, Clone)]
@@ -138,7 +140,7 @@ impl StreamBackup {
             return 0;
         }
         let reported = self.files.state().map(|state| state.last_seq);
-        let starts = [self.files.archive_facts().start_sequence, reported];
+        let starts = [self.files.start_sequence(), reported];
         (starts.into_iter().flatten()).fold(self.scan.last_sequence, u64::min)
     }
 

@@ -7,6 +7,7 @@
 //! at its limits has no room for a placeholder. Its publishers get "no responders" instead.
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
@@ -18,11 +19,14 @@ use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
 use super::undo::refusal;
 use crate::jetstream::{Connection, RequestError, absolute};
-use lifeboat_archive::model::PLACEHOLDER_PREFIX;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::PLACEHOLDER_PREFIX;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 /// The metadata key for the withdrawn subjects of a stream.
 const KEY: &str = "lifeboat-replacing";
+
+/// The metadata key for all sources of a stream, while some are withdrawn.
+const SOURCES_KEY: &str = "lifeboat-sources";
 
 /// The metadata key of a placeholder for the directories in which the stream is saved.
 const SAVED_KEY: &str = "lifeboat-saved-to";
@@ -50,6 +54,7 @@ pub(super) struct SubjectGuard<'a> {
     pub(super) created: Option<String>,
     has_placeholder: bool,
     has_subjects: bool,
+    has_withdrawn_sources: AtomicBool,
 }
 
 impl<'a> SubjectGuard<'a> {
@@ -76,6 +81,7 @@ impl<'a> SubjectGuard<'a> {
             created: info.created,
             has_placeholder: false,
             has_subjects: subjects.as_array().is_some_and(|all| !all.is_empty()),
+            has_withdrawn_sources: AtomicBool::new(false),
         };
         if !guard.has_subjects {
             return Ok(guard);
@@ -139,7 +145,33 @@ impl<'a> SubjectGuard<'a> {
             created: None,
             has_placeholder: true,
             has_subjects: true,
+            has_withdrawn_sources: AtomicBool::new(false),
         }
+    }
+
+    /// Removes some sources from the old stream, until [`Self::undo`].
+    pub(super) async fn withdraw_sources(
+        &self,
+        is_withdrawn: impl Fn(&Value) -> bool,
+    ) -> Result<()> {
+        let sources = StreamConfig::of(&self.config).sources();
+        if !sources.iter().any(&is_withdrawn) {
+            return Ok(());
+        }
+        let others = sources.iter().filter(|source| !is_withdrawn(source));
+        let mut config = self.config.clone();
+        config.insert(String::from("sources"), others.cloned().collect());
+        set_metadata(&mut config, SOURCES_KEY, &json!(sources).to_string());
+        // A stream with neither sources nor subjects would get its name as a subject.
+        withdraw_subjects(&mut config, self.stream);
+
+        self.has_withdrawn_sources.store(true, Ordering::Relaxed);
+        let updated = self
+            .connection
+            .update_stream(self.stream, &Value::Object(config))
+            .await;
+        let doing = format!("withdrawing the sources of {}", self.stream);
+        updated.map(drop).map_err(BackupError::request(doing))
     }
 
     /// Whether clients can publish to a stream with the old name in the meantime.
@@ -167,9 +199,9 @@ impl<'a> SubjectGuard<'a> {
             .map(drop)
     }
 
-    /// Restores the subjects of the old stream.
+    /// Restores the subjects and the sources of the old stream.
     pub(super) async fn undo(&self) -> Result<()> {
-        if !self.has_subjects {
+        if !self.has_subjects && !self.has_withdrawn_sources.load(Ordering::Relaxed) {
             return Ok(());
         }
         // Only the confirmation may have failed. The update shows whether the subjects are free.
@@ -215,7 +247,7 @@ pub(super) fn withdraw_subjects(config: &mut Map<String, Value>, stream: &str) {
     set_metadata(config, KEY, &subjects.unwrap_or_default().to_string());
 }
 
-/// Reverts [`withdraw_subjects`].
+/// Reverts [`withdraw_subjects`], and the withdrawal of sources that can follow it.
 pub(super) fn restore_subjects(config: &mut Map<String, Value>) {
     let subjects = withdrawn_subjects(&Value::Object(config.clone()));
     if let Some(subjects) = subjects {
@@ -223,5 +255,8 @@ pub(super) fn restore_subjects(config: &mut Map<String, Value>) {
     }
     if let Some(Value::Object(metadata)) = config.get_mut("metadata") {
         metadata.remove(KEY);
+        let sources = metadata.remove(SOURCES_KEY);
+        let sources = sources.and_then(|text| serde_json::from_str(text.as_str()?).ok());
+        config.extend(sources.map(|sources| (String::from("sources"), sources)));
     }
 }

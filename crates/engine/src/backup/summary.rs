@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::compare::missing_messages::MissingMessages;
-use lifeboat_archive::Consumer;
-use lifeboat_archive::offline::Manifest;
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::offline::Manifest;
 
 /// The result of a successful backup.
 #[derive(Debug, Clone)]
@@ -50,14 +51,25 @@ pub struct RestoreSummary {
     pub missing_messages: MissingMessages,
     /// Whether a manifest proves that the backup is complete.
     pub sealed: bool,
-    /// What the original stream had and the restored stream lacks, in sentences.
-    pub missing: Vec<String>,
+    /// What the restored stream lacks, what was not checked, and what was adapted.
+    pub findings: Findings,
     /// Durable consumers that lost their position, in sentences.
     pub misplaced_consumers: Vec<String>,
-    /// Additional information, in sentences.
-    pub notes: Vec<String>,
     /// The backup of the stream that was replaced.
     pub replaced_backup: Option<PathBuf>,
     /// How long the restore took.
     pub elapsed: Duration,
+}
+
+impl RestoreSummary {
+    /// Returns the number of restored messages that have not expired.
+    pub fn lasting_messages(&self) -> u64 {
+        self.messages.saturating_sub(self.missing_messages.expired)
+    }
+
+    /// Whether the permissions of the user have allowed the whole comparison with the backup.
+    pub fn is_compared(&self) -> bool {
+        let mut findings = self.findings.iter();
+        findings.all(|finding| finding.topic != topics::NOT_COMPARED)
+    }
 }

@@ -1,9 +1,10 @@
 //! Applies a plan to a server, and reports what was done even if an error stops it.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_wait::{Probe, until};
+use parking_lot::Mutex;
 use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
@@ -22,10 +23,8 @@ pub struct ApplySummary {
     pub updated: usize,
     /// The number of streams and consumers that already matched.
     pub unchanged: usize,
-    /// Descriptions of the updates that the server rejected.
-    pub rejected: Vec<String>,
-    /// Descriptions of the fields that the server set to other values.
-    pub missing: Vec<String>,
+    /// The updates that the server rejected, and the fields that it set to other values.
+    pub findings: Findings,
 }
 
 /// Applies a plan. Calls `on_done` for each stream and consumer that was created or updated.
@@ -54,15 +53,20 @@ pub async fn apply(
         match apply_step(connection, step).await {
             Ok(live) => {
                 *count += 1;
-                summary.missing.extend(step.deviations(&live));
+                for text in step.deviations(&live) {
+                    let finding = Finding::new(topics::CONFIG_NOT_APPLIED, text);
+                    summary.findings.push(finding.of_stream(&step.stream));
+                }
                 on_done(step);
                 completed.push(step.target());
             }
             Err(error) if is_rejected_update(step, &error) => {
-                summary.rejected.push(format!(
+                let text = format!(
                     "{} differs, but the server rejected the update: {error}",
                     step.target()
-                ));
+                );
+                let finding = Finding::new(topics::UPDATE_REJECTED, text);
+                summary.findings.push(finding.of_stream(&step.stream));
             }
             Err(source) => return Err(partially_applied(plan, index, &completed, source)),
         }
@@ -81,17 +85,14 @@ async fn apply_step(
             // There may be no leader at the moment. The server may have applied the change nevertheless.
             Err(error) if error.is_transient() => {
                 let text = error.to_string();
-                *last_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
+                *last_error.lock() = Some(error);
                 Probe::Pending(text)
             }
             result => Probe::Ready(result),
         }
     });
     let sent = sent.await;
-    let last_error = last_error
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
-    match (sent, last_error) {
+    match (sent, last_error.into_inner()) {
         // Some versions reject the repetition of a request that created the stream.
         (Ok(Err(rejected)), Some(_)) => match live_config(connection, step).await {
             Ok(Some(live)) if step.deviations(&live).is_empty() => Ok(live),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::backup::BackupError;
 use crate::jetstream::RequestError;
-use lifeboat_archive::offline::OfflineError;
+use lifeboat_archive::internal::offline::OfflineError;
 
 /// The result of saving or applying configurations.
 pub type Result<T, E = ConfigFilesError> = std::result::Result<T, E>;

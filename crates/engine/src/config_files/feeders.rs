@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::{SubjectPattern, filter_subjects};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::{SubjectPattern, filter_subjects};
 
 /// The subjects of streams, each with the name of its stream, by their tokens before the first wildcard.
 #[derive(Debug, Default)]

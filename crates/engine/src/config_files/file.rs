@@ -4,9 +4,8 @@
 //! `nats consumer add --config` accept it, too. The output of `nats stream info --json`, and the files of `nats backup` until
 //! 2022, can be read as well. Those have a checksum, and the configuration as base64.
 
-use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
-use std::io::{Read as _, Write as _};
+use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
@@ -19,19 +18,13 @@ use time::format_description::well_known::Rfc3339;
 
 use super::error::{ConfigFilesError, Result};
 use crate::backup::BackupError;
-use lifeboat_archive::files;
-use lifeboat_archive::is_valid_name;
-use lifeboat_archive::model::decode_text;
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::internal::files;
+use lifeboat_archive::internal::is_valid_name;
+use lifeboat_archive::internal::model::decode_text;
+use lifeboat_archive::internal::offline::sha256;
 
 /// Only the owner may read the files, because they reveal subjects and accounts.
 const FILE_MODE: u32 = 0o600;
-
-/// The file with the positions of consumers.
-pub(super) const POSITIONS_FILE: &str = "positions.json";
-
-/// The last sequence that each consumer does not need any more, by the names of the stream and the consumer.
-pub(super) type Positions = BTreeMap<String, BTreeMap<String, u64>>;
 
 #[derive(Debug)]
 pub(super) enum ConfigFile {
@@ -77,18 +70,18 @@ pub(super) fn write(path: &Path, content: &impl Serialize) -> Result<()> {
     Ok(written.map_err(BackupError::io("writing", path))?)
 }
 
-pub(super) fn read_positions(path: &Path) -> Result<Positions> {
-    serde_json::from_str(&read_text(path)?).map_err(|error| {
-        invalid(
-            path,
-            "content",
-            &format!("not positions of consumers: {error}"),
-        )
-    })
-}
-
+/// Reads definitions. Their parsed form takes many times their size, so files have the same limit as pipes.
 pub(super) fn read_text(path: &Path) -> Result<String> {
-    let content = files::read(path).map_err(BackupError::io("reading", path))?;
+    let content = match files::open(path).and_then(files::read_settings_from) {
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+            return Err(invalid(
+                path,
+                "content",
+                &format!("{error}, or split the file"),
+            ));
+        }
+        content => content.map_err(BackupError::io("reading", path))?,
+    };
     decode_text(&content).map_err(|reason| invalid(path, "content", reason))
 }
 

@@ -3,20 +3,23 @@
 use std::path::{Path, PathBuf};
 
 use super::error::Result;
-use super::file::{ConfigFile, Positions, invalid};
-use super::witnesses::{Evidence, Witnesses};
-use lifeboat_archive::files::has_stored_config;
-use lifeboat_archive::model::config::config_to_create;
-use lifeboat_archive::offline::{AccountFiles, BackupFiles, OfflineError, assess, open_streams};
-use lifeboat_archive::{BackupLayout, Level};
+use super::file::{ConfigFile, invalid};
+use super::saved_positions::{Positions, StreamPositions};
+use super::witnesses::Evidence;
+use lifeboat_archive::internal::files::has_stored_config;
+use lifeboat_archive::internal::model::config::config_to_create;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::offline::{
+    AccountFiles, BackupFiles, OfflineError, assess, open_streams,
+};
+use lifeboat_archive::internal::{BackupLayout, Level};
 
 /// The configurations in a backup, and what it lacks.
 #[derive(Default)]
 pub(super) struct BackupConfigs {
     pub(super) files: Vec<(ConfigFile, PathBuf)>,
-    pub(super) missing: Vec<String>,
+    pub(super) findings: Findings,
     pub(super) positions: Positions,
-    pub(super) witnesses: Witnesses,
     /// The backup of each stream.
     pub(super) streams: Vec<PathBuf>,
 }
@@ -36,7 +39,8 @@ pub(super) fn read(path: &Path) -> Result<BackupConfigs> {
     let account = AccountFiles::open(path)?;
     let (backups, defects) = open_streams(&account)?;
     defects.check().map_err(OfflineError::from)?;
-    (configs.missing).extend(
+    configs.findings.add_all(
+        topics::INCOMPLETE_BACKUP,
         account
             .record
             .iter()
@@ -62,13 +66,15 @@ impl BackupConfigs {
         // The file of a store has more than the configuration.
         config.retain(|field, _| !field.eq_ignore_ascii_case("created"));
         let name = config.get("name").and_then(|name| name.as_str());
-        let name = name.filter(|name| lifeboat_archive::is_valid_name(name));
+        let name = name.filter(|name| lifeboat_archive::internal::is_valid_name(name));
         let name = name.ok_or_else(|| invalid(path, "name", "the backup names no stream"))?;
         let name = name.to_owned();
+        let mut positions = StreamPositions::default();
         for consumer in scan.consumers {
             if consumer.is_durable() && !consumer.is_sourcing() {
-                let positions = self.positions.entry(name.clone()).or_default();
-                positions.insert(consumer.name.clone(), consumer.next_sequence() - 1);
+                positions
+                    .consumers
+                    .insert(consumer.name.clone(), consumer.next_sequence() - 1);
                 let file = ConfigFile::Consumer {
                     stream: Some(name.clone()),
                     name: consumer.name,
@@ -78,10 +84,13 @@ impl BackupConfigs {
             }
         }
         let evidence = backup.state().map(|state| Evidence::of_backup(&state));
-        self.witnesses
-            .insert(name.clone(), evidence.unwrap_or_default());
+        positions.evidence = evidence.unwrap_or_default();
+        self.positions.insert(name.clone(), positions);
+        for text in backup.missing_consumers() {
+            let finding = Finding::new(topics::INCOMPLETE_BACKUP, text);
+            self.findings.push(finding.of_stream(&name));
+        }
         (self.files).push((ConfigFile::Stream { name, config }, path.clone()));
-        self.missing.extend(backup.missing_consumers());
         self.streams.push(path.clone());
         Ok(())
     }

@@ -3,11 +3,13 @@
 
 use std::path::Path;
 
+use lifeboat_archive::internal::model::finding::{Findings, topics};
 use serde_json::{Deserializer, Value};
 
 use super::error::{ConfigFilesError, Result};
 use super::file::{self, ConfigFile, invalid};
-use super::nack;
+use super::nack::{self, MAX_NODES};
+use super::pages::Pages;
 
 /// The fields of the responses to `STREAM.LIST` and `CONSUMER.LIST` that have the items.
 const LISTS: [&str; 2] = ["streams", "consumers"];
@@ -26,14 +28,23 @@ impl Item {
     }
 }
 
-/// Returns the configurations of a file. Adds notes about what it skips.
+/// Returns the configurations of a file. Adds findings about what it skips.
 pub(super) fn read(
     path: &Path,
     text: &str,
-    notes: &mut Vec<String>,
+    pages: &mut Pages,
+    findings: &mut Findings,
 ) -> Result<Vec<(ConfigFile, Item)>> {
+    // A value of two bytes takes over 70 in memory. One of these characters precedes each nested value.
+    if text.bytes().filter(|byte| b",[{".contains(byte)).count() > MAX_NODES {
+        let reason =
+            format!("it has more than {MAX_NODES} values; check the path, or split the file");
+        return Err(invalid(path, "content", &reason));
+    }
     let documents = Deserializer::from_str(text).into_iter::<Value>();
     let documents: Vec<_> = documents
+        // Only bare numbers and texts can exceed it, and the first of them is an error.
+        .take(MAX_NODES + 1)
         .collect::<Result<_, _>>()
         .map_err(|error| invalid(path, "content", &format!("not valid JSON: {error}")))?;
     let is_list = match &documents[..] {
@@ -43,28 +54,29 @@ pub(super) fn read(
     };
     let mut records = Vec::new();
     for document in documents {
-        records.extend(items(path, document, notes));
+        records.extend(items(path, document, pages));
     }
     let mut files = Vec::new();
     for (index, record) in records.into_iter().enumerate() {
         let item = Item(is_list.then_some(index + 1));
         if is_list && is_ephemeral(&record) {
             let (path, name) = (path.display(), &record["name"]);
-            notes.push(format!(
-                "{path}: skipped consumer {name}, which is not durable"
-            ));
+            findings.add(
+                topics::CONFIG_REMARK,
+                format!("{path}: skipped consumer {name}, which is not durable"),
+            );
             continue;
         }
-        let found = convert(path, record, notes).map_err(|error| item.locate(error))?;
+        let found = convert(path, record, findings).map_err(|error| item.locate(error))?;
         files.extend(found.into_iter().map(|file| (file, item)));
     }
     Ok(files)
 }
 
-fn convert(path: &Path, record: Value, notes: &mut Vec<String>) -> Result<Vec<ConfigFile>> {
+fn convert(path: &Path, record: Value, findings: &mut Findings) -> Result<Vec<ConfigFile>> {
     let reason = match record {
         Value::Object(_) if record.get("apiVersion").is_some() => {
-            return nack::convert(path, &[record], notes);
+            return nack::convert(path, &[record], findings);
         }
         Value::Object(record) => return Ok(vec![file::from_record(path, record)?]),
         Value::String(_) => {
@@ -85,7 +97,7 @@ fn is_list_response(document: &Value) -> bool {
         && (LISTS.iter()).any(|field| document.get(field).is_some_and(is_list))
 }
 
-fn items(path: &Path, mut document: Value, notes: &mut Vec<String>) -> Vec<Value> {
+fn items(path: &Path, mut document: Value, pages: &mut Pages) -> Vec<Value> {
     if let Value::Array(items) = document {
         return items;
     }
@@ -98,12 +110,7 @@ fn items(path: &Path, mut document: Value, notes: &mut Vec<String>) -> Vec<Value
             items.append(list);
         }
     }
-    let (path, found) = (path.display(), items.len() as u64);
-    if let Some(total) = document["total"].as_u64().filter(|total| *total > found) {
-        notes.push(format!(
-            "{path}: a response lists {found} of {total}; add its other pages, or use `lifeboat config save`"
-        ));
-    }
+    pages.add(path, &items, document["total"].as_u64().unwrap_or(0));
     items
 }
 

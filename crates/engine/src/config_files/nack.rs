@@ -9,8 +9,9 @@ use super::error::Result;
 use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid, valid_name};
 
-use lifeboat_archive::model::config::{ConfigKind, FieldType, mirror_mut, sources_mut};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::config::{ConfigKind, FieldType, mirror_mut, sources_mut};
+use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 
 type Config = Map<String, Value>;
 
@@ -18,7 +19,7 @@ type Config = Map<String, Value>;
 pub(super) const GROUP: &str = "jetstream.nats.io";
 /// The limits of one YAML file.
 const MAX_DOCUMENTS: usize = 50_000;
-const MAX_NODES: usize = 2_000_000;
+pub(super) const MAX_NODES: usize = 2_000_000;
 /// Fields that instruct the controller. Some contain secrets.
 const CONTROLLER_FIELDS: [&str; 10] = [
     "account",
@@ -73,26 +74,39 @@ pub(super) fn parse_yaml(path: &Path, text: &str) -> Result<Vec<Value>> {
     })
 }
 
-/// Converts the resources of NACK among some documents. Adds notes about the others.
+/// Other operators have kinds with the same names. A group that is missing or mentions NATS is a mistake.
+fn skipped_resource(path: &Path, kind: &str, version: &str) -> Finding {
+    let path = path.display();
+    if !["Stream", "Consumer", "KeyValue", "ObjectStore"].contains(&kind) {
+        let text = format!("{path}: skipped one {kind}, which is no stream, consumer or bucket");
+        return Finding::new(topics::CONFIG_REMARK, text);
+    }
+    let topic = if version.is_empty() || version.contains("nats") {
+        topics::CONFIG_NOT_APPLIED
+    } else {
+        topics::CONFIG_REMARK
+    };
+    let text =
+        format!("{path}: skipped one {kind}, because its apiVersion `{version}` is not of {GROUP}");
+    Finding::new(topic, text)
+}
+
+/// Converts the resources of NACK among some documents. Adds findings about the others.
 pub(super) fn convert(
     path: &Path,
     documents: &[Value],
-    notes: &mut Vec<String>,
+    findings: &mut Findings,
 ) -> Result<Vec<ConfigFile>> {
     let mut files = Vec::new();
     for document in documents.iter().filter(|document| !document.is_null()) {
         let kind = document["kind"].as_str().unwrap_or("document");
         if let Some(items) = document["items"].as_array().or(document.as_array()) {
-            files.extend(convert(path, items, notes)?);
+            files.extend(convert(path, items, findings)?);
             continue;
         }
         let version = document["apiVersion"].as_str().unwrap_or_default();
         if !version.starts_with(GROUP) || kind == "Account" {
-            let path = path.display();
-            notes.push(match ["Stream", "Consumer", "KeyValue", "ObjectStore"].contains(&kind) {
-                true => format!("{path}: skipped one {kind}, because its apiVersion `{version}` is not of {GROUP}"),
-                false => format!("{path}: skipped one {kind}, which is no stream, consumer or bucket"),
-            });
+            findings.push(skipped_resource(path, kind, version));
             continue;
         }
         let name = document["metadata"]["name"].as_str().unwrap_or("(unnamed)");
@@ -106,7 +120,10 @@ pub(super) fn convert(
         for field in ["account", "jsDomain"] {
             if resource.spec.get(field).is_some_and(|value| value != "") {
                 let (path, label) = (path.display(), &resource.label);
-                notes.push(format!("{path}: {label}: ignored spec.{field}"));
+                findings.add(
+                    topics::CONFIG_REMARK,
+                    format!("{path}: {label}: ignored spec.{field}"),
+                );
             }
         }
         files.push(match kind {

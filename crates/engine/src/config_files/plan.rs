@@ -10,17 +10,18 @@ use super::error::{ConfigFilesError, Result};
 use super::read::{Config, SavedConfigs};
 use crate::backup::BackupError;
 use crate::jetstream::Connection;
-use lifeboat_archive::model::config::{
+use lifeboat_archive::internal::model::config::{
     Change, ConfigKind, config_to_create, config_to_update, differences,
 };
+use lifeboat_archive::internal::model::finding::Findings;
 
 /// The steps that apply saved configurations to a server.
 #[derive(Debug)]
 pub struct Plan {
     /// The steps in order: streams, with origins before their mirrors, then consumers.
     pub steps: Vec<Step>,
-    /// Descriptions of the saved consumers that can't be created.
-    pub missing: Vec<String>,
+    /// The saved consumers that can't be created, or that could skip messages.
+    pub findings: Findings,
 }
 
 /// A step of a plan: the action for one stream or consumer.
@@ -85,7 +86,7 @@ impl Plan {
         if planner.conflicts.is_empty() {
             return Ok(Self {
                 steps: planner.steps,
-                missing: Vec::new(),
+                findings: Findings::default(),
             });
         }
         Err(ConfigFilesError::Conflict(planner.conflicts))

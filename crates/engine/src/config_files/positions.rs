@@ -9,26 +9,42 @@ use serde_json::{Map, json};
 use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
 use super::read::{Config, SavedConfigs};
-use super::witnesses::has_other_messages;
+use super::witnesses::{Doubt, Evidence, Verdict, verify_position};
 use crate::backup::BackupError;
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError};
-use lifeboat_archive::model::config::config_to_create;
-use lifeboat_archive::model::upstreams;
+use lifeboat_archive::internal::model::config::config_to_create;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, Kind, topics};
+use lifeboat_archive::internal::model::upstreams;
 
 /// A mirror hears from its upstream every second.
 const MAX_SILENCE: Duration = Duration::from_secs(3);
 /// How long a new mirror may take to reach its upstream.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Why a consumer can't be created at its position.
+enum Obstacle {
+    /// The name of a source that has changed the sequences.
+    Renumbered(String),
+    OtherMessages,
+    Stranded,
+}
+
+enum Decision {
+    Proceed(Step),
+    Doubtful(Step, Doubt),
+    Skip(Obstacle),
+}
+
 impl Plan {
     /// Plans to create the consumers that do not exist, each after its saved position. Streams and existing
-    /// consumers stay unchanged. [`Plan::missing`] describes the consumers whose stream does not exist or respond.
+    /// consumers stay unchanged. [`Plan::findings`] has the consumers that can't be created, and the positions that can't be
+    /// verified. The caller has to refuse those, unless the user allows them.
     ///
     /// # Errors
     /// [`ConfigFilesError::Conflict`] if positions were not saved, or if none of the streams responds.
     pub async fn at_positions(connection: &Connection, saved: &SavedConfigs) -> Result<Self> {
-        let (mut steps, mut missing, mut unsaved) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut steps, mut findings, mut unsaved) = (Vec::new(), Findings::default(), Vec::new());
         for ((stream, name), consumer) in &saved.consumers {
             let target = format!("consumer {name} of stream {stream}");
             let Some(position) = consumer.position else {
@@ -37,61 +53,115 @@ impl Plan {
                 ));
                 continue;
             };
-            let planned = async {
+            let deciding = async {
                 let step =
                     plan_consumer(connection, stream, name, &consumer.config, position).await?;
-                let source = find_renumbering(connection, &step, saved.streams.get(stream)).await?;
-                let place = (stream.as_str(), step.after.unwrap_or(0));
-                let is_foreign = has_other_messages(connection, place, &consumer.witnesses).await?;
-                let obstacle = if let Some(source) = source {
-                    format!(
-                        "the stream copies its source {source} with other sequences, so position {position} is that of \
-                         another message; use a mirror, or create the consumer after the message whose header \
-                         {SOURCE_HEADER} has that sequence"
-                    )
-                } else if is_foreign {
-                    format!(
-                        "the stream has other messages up to position {position} than the saved one, so the consumer would \
-                         skip them; restore the stream first, or apply without --positions"
-                    )
-                } else if is_stranded(connection, place).await? {
-                    format!(
-                        "the mirror ends before position {position} and does not hear from its upstream, so the consumer \
-                         would skip new messages after a promotion; promote the mirror first"
-                    )
-                } else {
-                    return Ok(Ok(step));
-                };
-                Ok(Err(obstacle))
+                decide(
+                    connection,
+                    step,
+                    saved.streams.get(stream),
+                    &consumer.evidence,
+                )
+                .await
             };
-            match planned.await {
-                Ok(Ok(step)) => steps.push(step),
-                Ok(Err(obstacle)) => missing.push(format!("{target} is not created: {obstacle}")),
+            let reason = match deciding.await {
+                Ok(Decision::Proceed(step)) => {
+                    steps.push(step);
+                    continue;
+                }
+                Ok(Decision::Doubtful(step, doubt)) => {
+                    let text = format!("{target} could skip messages: {}", describe_doubt(doubt));
+                    findings
+                        .push(Finding::new(topics::UNVERIFIED_POSITION, text).of_stream(stream));
+                    steps.push(step);
+                    continue;
+                }
+                Ok(Decision::Skip(obstacle)) => describe_obstacle(&obstacle, position),
                 Err(error @ RequestError::Disconnected { .. }) => {
                     return Err(BackupError::request(format!("reading {target}"))(error).into());
                 }
-                Err(error) => missing.push(format!("{target} is not created: {error}")),
-            }
+                Err(error) => error.to_string(),
+            };
+            let text = format!("{target} is not created: {reason}");
+            findings.push(Finding::new(topics::CONFIG_NOT_APPLIED, text).of_stream(stream));
         }
         if !unsaved.is_empty() {
             return Err(ConfigFilesError::Conflict(unsaved));
         }
         if saved.consumers.is_empty() {
-            missing.push(String::from(
-                "the files have no consumer, and --positions creates only consumers",
-            ));
+            let text = "the files have no consumer, and --positions creates only consumers";
+            return Err(ConfigFilesError::Conflict(vec![text.to_owned()]));
         }
         if steps.is_empty() {
-            return Err(ConfigFilesError::Conflict(missing));
+            return Err(ConfigFilesError::Conflict(findings.texts(Kind::Incomplete)));
         }
-        Ok(Self { steps, missing })
+        Ok(Self { steps, findings })
+    }
+}
+
+async fn decide(
+    connection: &Connection,
+    step: Step,
+    saved_stream: Option<&Config>,
+    evidence: &Evidence,
+) -> Result<Decision, RequestError> {
+    if let Some(source) = find_renumbering(connection, &step, saved_stream).await? {
+        return Ok(Decision::Skip(Obstacle::Renumbered(source)));
+    }
+    let position = step.after.unwrap_or(0);
+    let doubt = match verify_position(connection, &step.stream, position, evidence).await? {
+        Verdict::OtherMessages => return Ok(Decision::Skip(Obstacle::OtherMessages)),
+        Verdict::Unverified(doubt) => Some(doubt),
+        Verdict::Fits => None,
+    };
+    if is_stranded(connection, &step.stream, position).await? {
+        return Ok(Decision::Skip(Obstacle::Stranded));
+    }
+    Ok(match doubt {
+        Some(doubt) => Decision::Doubtful(step, doubt),
+        None => Decision::Proceed(step),
+    })
+}
+
+fn describe_obstacle(obstacle: &Obstacle, position: u64) -> String {
+    match obstacle {
+        Obstacle::Renumbered(source) => format!(
+            "the stream copies its source {source} with other sequences, so position {position} is that of \
+             another message; use a mirror, or create the consumer after the message whose header \
+             {SOURCE_HEADER} has that sequence"
+        ),
+        Obstacle::OtherMessages => format!(
+            "the stream has other messages up to position {position} than the saved one, so the consumer would \
+             skip them; restore the stream first, or apply without --positions"
+        ),
+        Obstacle::Stranded => format!(
+            "the mirror ends before position {position} and does not hear from its upstream, so the consumer \
+             would skip new messages after a promotion; promote the mirror first"
+        ),
+    }
+}
+
+fn describe_doubt(doubt: Doubt) -> &'static str {
+    match doubt {
+        Doubt::NoEvidence => {
+            "the files do not show which messages its position belongs to; if an earlier release saved them, copy the \
+             whole directory, with its hidden files"
+        }
+        Doubt::OtherTime => {
+            "the message at its position was stored at another time than the saved one, so the stream may have been \
+             created again"
+        }
+        Doubt::OtherCopy => {
+            "the message at its position comes from a source, and has another subject or payload than the saved one"
+        }
     }
 }
 
 /// Whether a stream is a mirror that will not reach a position.
 async fn is_stranded(
     connection: &Connection,
-    (stream, position): (&str, u64),
+    stream: &str,
+    position: u64,
 ) -> Result<bool, RequestError> {
     if position == 0 {
         return Ok(false);

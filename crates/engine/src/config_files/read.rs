@@ -10,16 +10,17 @@ use serde_json::{Map, Value};
 use super::error::{ConfigFilesError, Result};
 use super::feeders::Feeders;
 use super::fields::convert_fields;
-use super::file::{
-    self, ConfigFile, Content, POSITIONS_FILE, Positions, consumer_file, invalid, read_positions,
-};
+use super::file::{self, ConfigFile, Content, consumer_file, invalid};
 use super::json::{self, Item};
-use super::witnesses::{Evidence, Witnesses, read_witnesses};
+use super::pages::Pages;
+use super::saved_positions::{POSITIONS_FILE, Positions, read_positions};
+use super::witnesses::Evidence;
 use super::{from_backup, nack};
 use crate::backup::BackupError;
-use lifeboat_archive::model::config::{ConfigKind, config_to_create};
-use lifeboat_archive::model::group_upstreams_first;
-use lifeboat_archive::offline::AccountFiles;
+use lifeboat_archive::internal::model::config::{ConfigKind, config_to_create};
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::group_upstreams_first;
+use lifeboat_archive::internal::offline::AccountFiles;
 
 const UNKNOWN_FORM: &str = "expected the JSON of `nats stream add --config`, the YAML of NACK resources, or a backup; \
     `lifeboat config save DIR` writes the JSON of a running system";
@@ -34,7 +35,7 @@ pub(super) struct SavedConsumer {
     /// The last sequence that it does not need any more, if it was saved.
     pub(super) position: Option<u64>,
     /// The messages that its stream had at the saved positions.
-    pub(super) witnesses: Evidence,
+    pub(super) evidence: Evidence,
 }
 
 /// The configurations in a directory.
@@ -47,10 +48,8 @@ pub struct SavedConfigs {
     feeders: Feeders,
     /// The files and backups that contain the data of streams.
     pub data_files: Vec<PathBuf>,
-    /// Descriptions of the files that cannot be applied.
-    pub missing: Vec<String>,
-    /// Descriptions of the files that were skipped, and of the fields that needed an interpretation.
-    pub notes: Vec<String>,
+    /// What the files lack, what was skipped, and which fields needed an interpretation.
+    pub findings: Findings,
 }
 
 /// Reads all files of a directory, a single file, or a backup.
@@ -80,17 +79,19 @@ pub fn read_all(paths: &[impl AsRef<Path>]) -> Result<SavedConfigs> {
         mut saved,
         mut files,
         positions,
-        witnesses,
+        pages,
     } = reader;
+    saved.findings.extend(pages.incomplete_lists());
     // The stream of a consumer can follow from the files of the streams.
     files.sort_by_key(|(file, ..)| matches!(file, ConfigFile::Consumer { .. }));
     for (file, path, item) in files {
         saved.add(&path, file).map_err(|error| item.locate(error))?;
     }
     for ((stream, name), consumer) in &mut saved.consumers {
-        let position = positions.get(stream).and_then(|names| names.get(name));
-        consumer.position = position.copied();
-        consumer.witnesses = witnesses.get(stream).cloned().unwrap_or_default();
+        if let Some(positions) = positions.get(stream) {
+            consumer.position = positions.consumers.get(name).copied();
+            consumer.evidence = positions.evidence.clone();
+        }
     }
     Ok(saved)
 }
@@ -100,7 +101,7 @@ struct Reader {
     saved: SavedConfigs,
     files: Vec<(ConfigFile, PathBuf, Item)>,
     positions: Positions,
-    witnesses: Witnesses,
+    pages: Pages,
 }
 
 fn has_extension(path: &Path, extensions: &[&str]) -> bool {
@@ -137,10 +138,8 @@ impl Reader {
         if is_account || from_backup::is_stream_backup(path) {
             return self.read_backup(path);
         }
-        let positions = path.join(POSITIONS_FILE);
-        if paths.remove(&positions) {
-            self.positions.extend(read_positions(&positions)?);
-            self.witnesses.extend(read_witnesses(path)?);
+        if paths.remove(&path.join(POSITIONS_FILE)) {
+            self.positions.extend(read_positions(path)?);
         }
         for path in paths {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -154,7 +153,7 @@ impl Reader {
             } else {
                 let note =
                     format!("skipped {name}, because its name does not end in .json or .yaml");
-                self.saved.notes.push(note);
+                self.saved.findings.add(topics::CONFIG_REMARK, note);
             }
         }
         Ok(())
@@ -166,19 +165,20 @@ impl Reader {
             true => has_extension(path, &["json"]),
             false => text.trim_start().starts_with(['{', '[']),
         };
-        let notes = &mut self.saved.notes;
+        let findings = &mut self.saved.findings;
         let files = if is_json {
-            json::read(path, &text, notes)?
+            json::read(path, &text, &mut self.pages, findings)?
         } else if text.contains(nack::GROUP) {
-            let resources = nack::convert(path, &nack::parse_yaml(path, &text)?, notes)?;
+            let resources = nack::convert(path, &nack::parse_yaml(path, &text)?, findings)?;
             Vec::from_iter(resources.into_iter().map(|file| (file, Item::default())))
         } else if !is_config_file(path) {
             return Err(invalid(path, "content", UNKNOWN_FORM));
         } else {
             let (path, group) = (path.display(), nack::GROUP);
-            notes.push(format!(
-                "skipped {path}, because it has no resource of {group}"
-            ));
+            findings.add(
+                topics::CONFIG_REMARK,
+                format!("skipped {path}, because it has no resource of {group}"),
+            );
             Vec::new()
         };
         for (file, item) in files {
@@ -192,9 +192,8 @@ impl Reader {
         for (file, path) in backup.files {
             self.files.push((file, path, Item::default()));
         }
-        self.saved.missing.extend(backup.missing);
+        self.saved.findings.extend(backup.findings);
         self.positions.extend(backup.positions);
-        self.witnesses.extend(backup.witnesses);
         self.saved.data_files.extend(backup.streams);
         Ok(())
     }
@@ -217,7 +216,7 @@ impl SavedConfigs {
         let is_duplicate = match file {
             ConfigFile::Stream { name, mut config } => {
                 let notes = convert_fields(path, ConfigKind::Stream, &mut config)?;
-                self.notes.extend(notes);
+                self.findings.add_all(topics::CONFIG_REMARK, notes);
                 self.feeders.add(&name, &config);
                 self.streams.insert(name, config).is_some()
             }
@@ -227,7 +226,7 @@ impl SavedConfigs {
                 mut config,
             } => {
                 let notes = convert_fields(path, ConfigKind::Consumer, &mut config)?;
-                self.notes.extend(notes);
+                self.findings.add_all(topics::CONFIG_REMARK, notes);
                 let stream = match stream {
                     Some(stream) => stream,
                     None => self.infer_stream(path, &name, &config)?,
@@ -235,15 +234,16 @@ impl SavedConfigs {
                 let consumer = SavedConsumer {
                     config,
                     position: None,
-                    witnesses: Evidence::default(),
+                    evidence: Evidence::default(),
                 };
                 self.consumers.insert((stream, name), consumer).is_some()
             }
             ConfigFile::Template => {
                 let name = path.file_name().unwrap_or_default().to_string_lossy();
-                self.missing.push(format!(
-                    "{name} is a stream template, which servers no longer support"
-                ));
+                self.findings.add(
+                    topics::CONFIG_NOT_APPLIED,
+                    format!("{name} is a stream template, which servers no longer support"),
+                );
                 false
             }
         };
@@ -262,7 +262,7 @@ impl SavedConfigs {
         let streams = Vec::from_iter(self.feeders.of(consumer));
         if let [stream] = streams[..] {
             let path = path.display();
-            self.notes.push(format!(
+            self.findings.add(topics::CONFIG_REMARK, format!(
                 "{path}: consumer {name} belongs to {stream}, the only stream in the directory that fits"
             ));
             return Ok(stream.to_owned());

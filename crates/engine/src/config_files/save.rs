@@ -9,15 +9,18 @@ use serde_json::Value;
 
 use super::data::{SavedData, save_data};
 use super::error::{ConfigFilesError, Result};
-use super::file::{POSITIONS_FILE, Positions, consumer_file, stream_file, write};
-use super::witnesses::{Evidence, Witnesses, write_witnesses};
+use super::file::{consumer_file, stream_file, write};
+use super::saved_positions::{Positions, write_positions};
+use super::witnesses::Evidence;
 use crate::backup::{BackupError, Progress};
 use crate::jetstream::{
     AccountTotals, Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo,
 };
-use lifeboat_archive::is_valid_name;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::is_valid_name;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, Topic, topics};
+use lifeboat_archive::internal::offline::Staging;
 
 /// The name prefixes of the consumers that servers create for mirrors and sources.
 const SOURCING_PREFIXES: [&str; 2] = ["JS_SRC_", "JS_MIRROR_"];
@@ -44,10 +47,9 @@ pub struct SaveSummary {
     pub consumers: Vec<ConsumerName>,
     /// The saved data of streams.
     pub data: Vec<SavedData>,
-    /// Remarks that do not concern missing parts.
-    pub notes: Vec<String>,
-    /// Descriptions of the parts that were not saved.
-    pub missing: Vec<String>,
+    /// What was not saved, and why.
+    #[serde(skip)]
+    pub findings: Findings,
 }
 
 /// The name of a consumer with its stream.
@@ -66,7 +68,7 @@ type StreamRecord = (StreamInfo, ConsumerList);
 ///
 /// # Errors
 /// When the directory cannot be created, the account cannot be read, or nothing could be saved.
-/// [`SaveSummary::missing`] describes the parts that are missing after a success.
+/// [`SaveSummary::findings`] has the parts that are missing after a success.
 pub async fn save(
     connection: &Connection,
     target: &Path,
@@ -91,15 +93,21 @@ pub async fn save(
     for name in names {
         // The name becomes part of a path.
         if !is_valid_name(name) {
-            let missing = &mut summary.missing;
-            missing.push(format!("stream {name:?} is not saved: invalid name"));
+            summary.add(
+                topics::CONFIG_NOT_SAVED,
+                name,
+                format!("stream {name:?} is not saved: invalid name"),
+            );
             continue;
         }
         match read_stream(connection, name).await {
             Ok(stream) => streams.push(stream),
             Err(error) => {
-                let missing = &mut summary.missing;
-                missing.push(format!("stream {name} is not saved: {error}"));
+                summary.add(
+                    topics::CONFIG_NOT_SAVED,
+                    name,
+                    format!("stream {name} is not saved: {error}"),
+                );
                 first_error.get_or_insert((name, error));
             }
         }
@@ -109,17 +117,12 @@ pub async fn save(
         return Err(BackupError::request(doing)(error).into());
     }
     summary.write_streams(&streams, staging.path())?;
-    summary.write_consumers(&streams, options.positions, staging.path())?;
+    let mut positions = summary.write_consumers(&streams, staging.path())?;
     if options.positions {
-        let mut witnesses = Witnesses::new();
-        for (info, consumers) in &streams {
-            let (name, positions) = (info.name(), consumers.infos.iter().map(position));
-            match Evidence::fetch(connection, info, positions.collect()).await {
-                Ok(found) => drop(witnesses.insert(name.to_owned(), found)),
-                Err(error) => summary.missing.push(unwitnessed(name, &error)),
-            }
-        }
-        write_witnesses(staging.path(), witnesses)?;
+        summary
+            .add_evidence(connection, &streams, &mut positions)
+            .await;
+        write_positions(staging.path(), &positions)?;
     }
     for (info, _) in streams.iter().filter(|_| options.data) {
         let saving = summary.add_data(connection, info, staging.path(), target, &progress);
@@ -128,12 +131,6 @@ pub async fn save(
     summary.check_stream_count(connection, totals, &all).await?;
     staging.commit(None)?;
     Ok(summary)
-}
-
-fn unwitnessed(stream: &str, error: &RequestError) -> String {
-    format!(
-        "`config apply` will not notice if the positions of stream {stream} belong to other messages: {error}"
-    )
 }
 
 async fn read_account(connection: &Connection) -> Result<(AccountTotals, Vec<String>)> {
@@ -176,6 +173,11 @@ fn position(consumer: &ConsumerInfo) -> u64 {
 }
 
 impl SaveSummary {
+    fn add(&mut self, topic: Topic, stream: &str, text: String) {
+        self.findings
+            .push(Finding::new(topic, text).of_stream(stream));
+    }
+
     fn write_streams(&mut self, streams: &[StreamRecord], directory: &Path) -> Result<()> {
         for (info, _) in streams {
             let name = info.name();
@@ -183,7 +185,7 @@ impl SaveSummary {
             self.streams.push(name.to_owned());
             // Standalone servers have no Raft groups and report no leader.
             if info.cluster.is_some() && info.leader().is_none() {
-                self.missing.push(format!(
+                self.add(topics::CONFIG_NOT_SAVED, name, format!(
                     "stream {name} has no leader; its configuration was read from another server"
                 ));
             }
@@ -191,12 +193,8 @@ impl SaveSummary {
         Ok(())
     }
 
-    fn write_consumers(
-        &mut self,
-        streams: &[StreamRecord],
-        with_positions: bool,
-        directory: &Path,
-    ) -> Result<()> {
+    /// Returns the positions of the saved consumers.
+    fn write_consumers(&mut self, streams: &[StreamRecord], directory: &Path) -> Result<Positions> {
         // File names are ambiguous: a stream A_consumer_B and a consumer B of stream A have the same one.
         let stream_files = streams.iter().map(|(info, _)| stream_file(info.name()));
         let mut files: BTreeSet<String> = stream_files.collect();
@@ -207,21 +205,25 @@ impl SaveSummary {
                 let name = &consumer.name;
                 let file = consumer_file(stream, name);
                 if !is_valid_name(name) {
-                    self.missing.push(format!(
-                        "consumer {name:?} of stream {stream} is not saved: invalid name"
-                    ));
+                    self.add(
+                        topics::CONFIG_NOT_SAVED,
+                        stream,
+                        format!("consumer {name:?} of stream {stream} is not saved: invalid name"),
+                    );
                 } else if let Some(reason) = exclusion_reason(consumer) {
-                    self.notes.push(format!(
-                        "consumer {name} of stream {stream} is not saved: {reason}"
-                    ));
+                    self.add(
+                        topics::CONFIG_REMARK,
+                        stream,
+                        format!("consumer {name} of stream {stream} is not saved: {reason}"),
+                    );
                 } else if !files.insert(file.clone()) {
-                    self.missing.push(format!(
+                    self.add(topics::CONFIG_NOT_SAVED, stream, format!(
                         "consumer {name} of stream {stream} is not saved: the file name {file} is in use"
                     ));
                 } else {
                     write(&directory.join(file), &consumer.config)?;
                     let positions = positions.entry(stream.to_owned()).or_default();
-                    positions.insert(name.clone(), position(consumer));
+                    positions.consumers.insert(name.clone(), position(consumer));
                     self.consumers.push(ConsumerName {
                         stream: stream.to_owned(),
                         name: name.clone(),
@@ -229,15 +231,39 @@ impl SaveSummary {
                 }
             }
             for name in &consumers.unresponsive {
-                self.missing.push(format!(
-                    "consumer {name} of stream {stream} is not saved: it has no leader"
-                ));
+                self.add(
+                    topics::CONFIG_NOT_SAVED,
+                    stream,
+                    format!("consumer {name} of stream {stream} is not saved: it has no leader"),
+                );
             }
         }
-        if with_positions {
-            write(&directory.join(POSITIONS_FILE), &positions)?;
+        Ok(positions)
+    }
+
+    /// Reads the messages at the positions.
+    async fn add_evidence(
+        &mut self,
+        connection: &Connection,
+        streams: &[StreamRecord],
+        positions: &mut Positions,
+    ) {
+        for (info, _) in streams {
+            let name = info.name();
+            let Some(stream) = positions.get_mut(name) else {
+                continue;
+            };
+            let sequences = stream.consumers.values().copied().collect();
+            match Evidence::fetch(connection, info, sequences).await {
+                Ok(evidence) => stream.evidence = evidence,
+                Err(error) => {
+                    let text = format!(
+                        "`config apply` will not be able to verify the positions of stream {name}: {error}"
+                    );
+                    self.add(topics::CONFIG_NOT_SAVED, name, text);
+                }
+            }
         }
-        Ok(())
     }
 
     /// Saves the data of a stream. Records a stream whose data cannot be saved.
@@ -251,16 +277,17 @@ impl SaveSummary {
     ) -> Result<()> {
         let name = stream.name();
         if stream.settings().is_in_memory() {
-            self.missing.push(format!(
-                "the messages of stream {name} are not saved: it uses memory storage"
-            ));
+            self.add(
+                topics::DATA_NOT_SAVED,
+                name,
+                format!("the messages of stream {name} are not saved: it uses memory storage"),
+            );
             return Ok(());
         }
         match save_data(connection, name, directory, target, progress).await {
             Ok((data, backup)) => {
-                let with_name = |text: String| format!("stream {name}: {text}");
-                (self.missing).extend(backup.missing.into_iter().map(with_name));
-                (self.notes).extend(backup.notes.into_iter().map(with_name));
+                let findings = findings_of(&backup.missing, &backup.notes);
+                self.findings.extend(findings.about_stream(name));
                 self.data.push(data);
             }
             // A write error would affect the next stream as well.
@@ -268,9 +295,11 @@ impl SaveSummary {
                 error @ (ConfigFilesError::Offline(_)
                 | ConfigFilesError::Backup(BackupError::Io { .. })),
             ) => return Err(error),
-            Err(error) => self.missing.push(format!(
-                "the messages of stream {name} are not saved: {error}"
-            )),
+            Err(error) => self.add(
+                topics::DATA_NOT_SAVED,
+                name,
+                format!("the messages of stream {name} are not saved: {error}"),
+            ),
         }
         Ok(())
     }
@@ -286,9 +315,10 @@ impl SaveSummary {
         let (totals, names) = read_account(connection).await?;
         let (count, listed) = (totals.usage.streams, names.len() as u64);
         if totals_before.usage.streams > names_before.len() as u64 && count > listed {
-            self.missing.push(format!(
-                "the account has {count} streams, but only {listed} are listed"
-            ));
+            self.findings.add(
+                topics::CONFIG_NOT_SAVED,
+                format!("the account has {count} streams, but only {listed} are listed"),
+            );
         }
         Ok(())
     }

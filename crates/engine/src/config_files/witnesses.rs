@@ -5,23 +5,16 @@
 //! read messages can apply positions only to a stream that still has the saved end, and is neither a mirror nor has
 //! sources.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::error::Result;
-use super::file::{invalid, read_text, write};
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use lifeboat_archive::StreamState;
-use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
-use lifeboat_archive::offline::sha256;
-
-/// Other tools skip hidden files.
-const FILE: &str = ".lifeboat-witnesses.json";
-const VERSION: u32 = 1;
+use lifeboat_archive::internal::StreamState;
+use lifeboat_archive::internal::model::{Identity, Life, StoredMessage, parse_time_ns};
+use lifeboat_archive::internal::offline::sha256;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Witness {
@@ -39,13 +32,23 @@ pub(super) struct Evidence {
     end: Option<(u64, i64)>,
 }
 
-/// The evidence of each stream.
-pub(super) type Witnesses = BTreeMap<String, Evidence>;
+/// Whether a stream has the saved messages up to a position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// Nothing contradicts the evidence.
+    Fits,
+    OtherMessages,
+    Unverified(Doubt),
+}
 
-#[derive(Serialize, Deserialize)]
-struct File {
-    version: u32,
-    streams: Witnesses,
+/// Why a position may belong to other messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    NoEvidence,
+    /// The subject and the payload are the saved ones. They can have been published again, or be as common as a heartbeat.
+    OtherTime,
+    /// A copy from a source has another subject or payload. A subject transform can explain that.
+    OtherCopy,
 }
 
 impl Witness {
@@ -96,6 +99,38 @@ impl Evidence {
         Ok(evidence)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.messages.is_empty() && self.end.is_none()
+    }
+
+    fn contradicts(&self, stamp: (u64, i64)) -> bool {
+        let life = Life::default().with_messages([stamp]);
+        life.compare(&self.life()) == Identity::Another
+    }
+
+    fn judge(&self, message: &StoredMessage) -> Verdict {
+        let found = Witness::of(message);
+        let mut witnesses = self.messages.iter();
+        let saved = witnesses.find(|saved| saved.sequence == found.sequence);
+        // The copies of sources get new times.
+        if message.header(SOURCE_HEADER).is_some() {
+            let differs =
+                |saved: &Witness| saved.sha256 != found.sha256 && saved.time_ns != found.time_ns;
+            return if saved.is_some_and(differs) {
+                Verdict::Unverified(Doubt::OtherCopy)
+            } else {
+                Verdict::Fits
+            };
+        }
+        if !self.contradicts((found.sequence, found.time_ns)) {
+            Verdict::Fits
+        } else if saved.is_some_and(|saved| saved.sha256 == found.sha256) {
+            Verdict::Unverified(Doubt::OtherTime)
+        } else {
+            Verdict::OtherMessages
+        }
+    }
+
     fn life(&self) -> Life {
         let (last, time_ns) = self.end.unzip();
         let messages = self.messages.iter().map(|one| (one.sequence, one.time_ns));
@@ -103,44 +138,19 @@ impl Evidence {
     }
 }
 
-pub(super) fn write_witnesses(directory: &Path, streams: Witnesses) -> Result<()> {
-    write(
-        &directory.join(FILE),
-        &File {
-            version: VERSION,
-            streams,
-        },
-    )
-}
-
-/// Earlier releases saved none.
-pub(super) fn read_witnesses(directory: &Path) -> Result<Witnesses> {
-    let path = directory.join(FILE);
-    if !path.exists() {
-        return Ok(Witnesses::new());
-    }
-    let reason = match serde_json::from_str(&read_text(&path)?) {
-        Ok(File {
-            version: VERSION,
-            streams,
-        }) => return Ok(streams),
-        Ok(File { version, .. }) => format!("it has format version {version}; upgrade Lifeboat"),
-        Err(error) => format!("{error}; delete the file to apply the positions without this check"),
-    };
-    Err(invalid(&path, "content", &reason))
-}
-
-/// Whether a stream has other messages up to a position than the saved one had.
-pub(super) async fn has_other_messages(
+/// Compares a stream with the saved one, up to a position.
+pub(super) async fn verify_position(
     connection: &Connection,
-    (stream, position): (&str, u64),
+    stream: &str,
+    position: u64,
     saved: &Evidence,
-) -> Result<bool, RequestError> {
-    if (saved.messages.is_empty() && saved.end.is_none()) || position == 0 {
-        return Ok(false);
+) -> Result<Verdict, RequestError> {
+    if position == 0 {
+        return Ok(Verdict::Fits);
     }
-    let is_another =
-        |own| Life::default().with_messages([own]).compare(&saved.life()) == Identity::Another;
+    if saved.is_empty() {
+        return Ok(Verdict::Unverified(Doubt::NoEvidence));
+    }
     // A witness can be after its position.
     let after = saved.messages.iter().map(|one| one.sequence);
     let last = after.filter(|sequence| *sequence >= position).min();
@@ -157,23 +167,19 @@ pub(super) async fn has_other_messages(
             let response = connection.ask_leader(stream, &json!({}), 0).await?;
             let first = stamp(&response, "first").filter(|_| info.state.messages > 0);
             let Some(first) = first.filter(|first| first.0 <= position) else {
-                return Ok(false);
+                return Ok(Verdict::Fits);
             };
             // With another end, it can have grown from a backup that ended before the position.
             let has_same_end = saved.end.is_some() && saved.end == stamp(&response, "last");
-            return match is_another(first) {
-                false if !has_same_end => Err(denied),
-                is_another => Ok(is_another),
+            return if saved.contradicts(first) {
+                Ok(Verdict::OtherMessages)
+            } else if has_same_end {
+                Ok(Verdict::Fits)
+            } else {
+                Err(denied)
             };
         }
         message => message?,
     };
-    // The copies of sources get new times, and so do messages that were published again.
-    let Some(own) = message.filter(|one| one.header(SOURCE_HEADER).is_none()) else {
-        return Ok(false);
-    };
-    let own = Witness::of(&own);
-    let is_republished = (saved.messages.iter())
-        .any(|one| (one.sequence, &one.sha256) == (own.sequence, &own.sha256));
-    Ok(!is_republished && is_another((own.sequence, own.time_ns)))
+    Ok(message.map_or(Verdict::Fits, |message| saved.judge(&message)))
 }

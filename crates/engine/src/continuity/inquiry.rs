@@ -10,11 +10,12 @@ use super::last_values::LastValues;
 use super::live::{own_time_ns, sight_stream, workers_of};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, ConsumerList, RequestError, StreamInfo};
-use lifeboat_archive::model::continuity::{
+use lifeboat_archive::internal::model::continuity::{
     CopyPosition, Ledger, Mark, Probe, Relation, Sighting, explain, find_other_history, relate,
     wanted,
 };
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::effects::Rollup;
+use lifeboat_archive::internal::model::parse_time_ns;
 
 /// Why a probe has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,7 +155,7 @@ impl<'a> Inquiry<'a> {
             Probe::FirstMessage => {
                 let first = self.guard(login).await.next_message(name, 1).await?;
                 self.stream.answers.begins_with_rollup =
-                    first.map(|message| message.header("Nats-Rollup") == Some("all"));
+                    first.map(|message| Rollup::of(&message.headers) == Some(Rollup::Stream));
             }
             Probe::Copies => {
                 self.stream.answers.slowest_copy = self.find_slowest_copy(login).await?;

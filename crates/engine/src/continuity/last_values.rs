@@ -10,8 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::continuity::Sighting;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::continuity::Sighting;
+use lifeboat_archive::internal::model::effects::{Rollup, exact_header};
 
 /// The first and the last of consecutive sequences, and the [digest](subject_digest) of their subject.
 pub(crate) type Run = [u64; 3];
@@ -91,6 +92,31 @@ impl LastValues {
         }
     }
 
+    /// Returns only the values, chunks and markers among these messages.
+    pub(crate) fn limited_to(&self, kept: &Sequences) -> Self {
+        let limit = |runs: &[Run]| -> Vec<Run> {
+            // A file can claim any length for a run, so only the kept messages are visited.
+            let digest_of = |sequence: u64| {
+                let index = runs.partition_point(|[_, last, _]| *last < sequence);
+                runs.get(index)
+                    .map(|[.., digest]| [sequence, sequence, *digest])
+            };
+            (sequences_of(runs) & kept)
+                .into_iter()
+                .filter_map(digest_of)
+                .collect()
+        };
+        let mut limited = Self {
+            values: limit(&self.values),
+            chunks: limit(&self.chunks),
+            ..self.clone()
+        };
+        for pairs in [&mut limited.objects, &mut limited.deletions] {
+            pairs.retain(|[sequence, _]| kept.contains(*sequence));
+        }
+        limited
+    }
+
     /// Whether it has every value among these messages, and every marker that hides one.
     pub(crate) fn covers(&self, sequences: &Sequences) -> bool {
         let mut known = sequences_of(self.values.iter().chain(&self.chunks));
@@ -167,13 +193,16 @@ impl LastValues {
 }
 
 /// Whether a message only says that a key was deleted. Clients remove such markers when they compact a bucket.
-pub(crate) fn is_marker(operation: Option<&str>) -> bool {
-    matches!(operation, Some("DEL" | "PURGE"))
+pub(crate) fn is_marker(headers: &[u8]) -> bool {
+    matches!(
+        exact_header(headers, "KV-Operation"),
+        Some(b"DEL" | b"PURGE")
+    )
 }
 
 /// Whether the earlier messages of a subject may be gone once it has a message with these headers.
-pub(crate) fn ends_history<'a>(header: impl Fn(&str) -> Option<&'a str>) -> bool {
-    header("Nats-Rollup").is_some() || is_marker(header("KV-Operation"))
+pub(crate) fn ends_history(headers: &[u8]) -> bool {
+    Rollup::of(headers).is_some() || is_marker(headers)
 }
 
 /// Returns the object store of a subject, if that is of a kind: `C` for chunks, and `M` for descriptions.

@@ -4,9 +4,9 @@ use std::cmp::Reverse;
 
 use super::last_values::{LastValues, ends_history};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::model::continuity::KeyChanges;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::Retention;
+use lifeboat_archive::internal::model::continuity::KeyChanges;
 
 /// The number of subjects after which the others are taken to lack values too, without requests.
 const CONFIRMED_SUBJECTS: usize = 16;
@@ -85,7 +85,7 @@ async fn lacks_successors(
     let Some(first) = connection.first_message(stream, subject).await? else {
         return Ok(true);
     };
-    if ends_history(|name| first.header(name)) {
+    if ends_history(&first.headers) {
         return Ok(false);
     }
     // No rollup has come before the count if its first message is still there afterwards.

@@ -110,7 +110,7 @@ impl Connection {
     ///
     /// # Errors
     /// See [`Connection::account_totals`].
-    pub async fn account_overview(&self) -> Result<(AccountTotals, Vec<String>)> {
+    pub(crate) async fn account_overview(&self) -> Result<(AccountTotals, Vec<String>)> {
         let totals = self.account_totals().await?;
         let mut names = self.stream_names().await?;
         names.sort_unstable();

@@ -12,7 +12,6 @@ const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 
 /// An operation on a stream, by any client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct StreamAdvisory {
     /// The same for all subscribers.
     pub id: String,
@@ -24,7 +23,6 @@ pub struct StreamAdvisory {
 
 /// What a [`StreamAdvisory`] announces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StreamOperation {
     /// The stream was created.
     Created,
@@ -88,7 +86,6 @@ impl Connection {
     ///
     /// # Errors
     /// If the connection is closed.
-    #[doc(hidden)]
     pub async fn removal_advisories(
         &self,
     ) -> Result<impl Stream<Item = (String, String)> + Unpin + Send + use<>> {

@@ -21,8 +21,8 @@ use super::connection::Connection;
 use super::direct_get::{CONNECT_AGAIN_AFTER, MAX_BATCH_BYTES};
 use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::{Message, Sequences};
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::{Message, Sequences};
 
 /// Fewer messages are not worth a batch and its checks.
 const MIN_MESSAGES: u64 = 16;
@@ -82,7 +82,8 @@ impl Connection {
     pub(crate) async fn read_batches(
         &self,
         stream: &str,
-        (mut wanted, mut size): (Sequences, u64),
+        mut wanted: Sequences,
+        mut size: u64,
         mut on_message: impl FnMut(&StoredMessage) -> bool,
     ) -> Result<Option<String>> {
         if wanted.len() < MIN_MESSAGES || !self.may_batch(stream) {

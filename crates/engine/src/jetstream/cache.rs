@@ -20,7 +20,7 @@ pub(super) struct Cache {
     pub(super) old_versions: Mutex<BTreeMap<ServerKey, Option<Version>>>,
     pub(super) account: Mutex<Option<KnownAccount>>,
     /// By API prefix.
-    pub(super) memories: std::sync::Mutex<BTreeMap<String, Memory>>,
+    pub(super) memories: parking_lot::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.
     pub(super) link_reports: Mutex<()>,
     /// Those of all connections for backups in the background, which share one link.

@@ -18,7 +18,6 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 impl Connection {
     /// Returns this connection for a backup.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_backup(&self) -> Self {
         match self.role() {
@@ -28,7 +27,6 @@ impl Connection {
     }
 
     /// Returns this connection for a backup that waits only briefly for elections, because its next round asks again.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_continuous_backup(&self) -> Self {
         self.with_role(Role::Continuous, CONTINUOUS_RETRY_WITHIN)

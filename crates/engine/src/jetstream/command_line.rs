@@ -132,7 +132,6 @@ fn password_of(settings: &ConnectSettings) -> Option<String> {
 }
 
 /// Returns an option with its value, which must not look like another option.
-#[doc(hidden)]
 pub fn option_words(name: &str, value: &str) -> Vec<String> {
     match value.starts_with('-') {
         true => vec![format!("{name}={value}")],
@@ -148,14 +147,12 @@ pub(crate) fn absolute(path: impl AsRef<Path>) -> String {
 }
 
 /// Whether a character could control a terminal, or change the direction of its text.
-#[doc(hidden)]
 pub fn is_unprintable(character: char) -> bool {
     let changes_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     changes_direction || (character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
 /// Quotes a word of a command that users paste into a shell. The shell builds unprintable characters from their bytes.
-#[doc(hidden)]
 pub fn quote(word: &str) -> String {
     let (mut quoted, mut start) = (String::new(), 0);
     // Quoting fails only for zero bytes, which are unprintable.

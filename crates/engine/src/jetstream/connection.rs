@@ -133,16 +133,9 @@ impl Connection {
         })
     }
 
-    /// Like [`Self::open`], for settings that are based on a context of the `nats` CLI. Commands in errors then name the
-    /// context.
-    ///
-    /// # Errors
-    /// See [`Self::open`].
-    pub async fn open_with_context(settings: &ConnectSettings, context: &str) -> Result<Self> {
-        Ok(Self::open(settings).await?.with_context(Some(context)))
-    }
-
-    pub(crate) fn with_context(self, context: Option<&str>) -> Self {
+    /// Names the context of the `nats` CLI that the settings are based on. Commands in errors then use it.
+    #[must_use]
+    pub fn with_context(self, context: Option<&str>) -> Self {
         Self {
             options: Arc::new(ConnectOptions::of(&self.settings, context)),
             ..self
@@ -174,7 +167,6 @@ impl Connection {
     }
 
     /// Whether the client has a connection now.
-    #[doc(hidden)]
     pub fn is_connected(&self) -> bool {
         self.client.connection_state() == State::Connected
     }
@@ -324,7 +316,7 @@ impl Connection {
     }
 
     /// Returns the full subject of an API call such as `STREAM.INFO.ORDERS`.
-    pub fn api_subject(&self, call: &str) -> String {
+    pub(crate) fn api_subject(&self, call: &str) -> String {
         format!("{}.{call}", self.prefix)
     }
 

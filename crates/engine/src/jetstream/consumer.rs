@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use std::time::Duration;
 
-use lifeboat_archive::time_text;
+use lifeboat_archive::internal::time_text;
 use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -13,7 +13,7 @@ use super::connection::Connection;
 use super::error::Result;
 use super::memory::KnownConsumer;
 use super::stream::{ClusterInfo, ConfigResponse};
-use lifeboat_archive::model::{
+use lifeboat_archive::internal::model::{
     SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
 };
 

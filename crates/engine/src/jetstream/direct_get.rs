@@ -10,7 +10,7 @@ use tracing::debug;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::raw::{RawClient, RawMessage};
-use lifeboat_archive::model::{StoredMessage, parse_time_ns};
+use lifeboat_archive::internal::model::{StoredMessage, parse_time_ns};
 
 /// A batch ends with the message that reaches this size. Servers from 2.15 on hold back writes while they read one.
 pub(super) const MAX_BATCH_BYTES: u64 = 512 << 10;

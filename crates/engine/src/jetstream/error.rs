@@ -48,6 +48,9 @@ pub enum RequestError {
         /// The reason.
         reason: String,
     },
+    /// A login or a certificate can't be used, such as a file without a key. No server was contacted.
+    #[error("{0}")]
+    InvalidSettings(String),
     /// The server responded with an error and did not carry out the request.
     #[error("{subject}: {description}{}", numbers(*.code, *.err_code))]
     Rejected {
@@ -173,13 +176,13 @@ impl RequestError {
 
     /// Whether the server stopped a running snapshot, for example because acknowledgements were missing, or
     /// rejected a new one because another is in progress (10064).
-    pub fn is_snapshot_error(&self) -> bool {
+    pub(crate) fn is_snapshot_error(&self) -> bool {
         matches!(self.err_code(), Some(0 | SNAPSHOT_FAILED))
     }
 
     /// Whether the server stopped a snapshot because it could not read the state of a consumer. Version 2.15
     /// does so when the consumer has no leader (`jetstream_snapshot.go`). The error has no number.
-    pub fn is_missing_consumer_state(&self) -> bool {
+    pub(crate) fn is_missing_consumer_state(&self) -> bool {
         matches!(self, Self::Rejected { description, .. }
             if description.starts_with("failed to get consumer state"))
     }

@@ -16,8 +16,6 @@ const MAX_SUBJECTS: u64 = 10_000;
 
 /// What the leader of a stream reported at one instant.
 #[derive(Debug, Deserialize)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct StreamInventory {
     pub messages: u64,
     pub bytes: u64,
@@ -48,7 +46,6 @@ impl Connection {
     ///
     /// # Errors
     /// If the stream does not exist, or no server responds.
-    #[doc(hidden)]
     pub async fn inventory(&self, stream: &str) -> Result<Option<StreamInventory>> {
         let (call, within) = (format!("STREAM.INFO.{stream}"), self.list_timeout());
         let mut info: Response = self.read_within(&call, &json!({}), within).await?;

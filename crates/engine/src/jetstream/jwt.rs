@@ -7,7 +7,6 @@ use time::OffsetDateTime;
 
 /// The JWT of an account or a user.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Jwt {
     pub(crate) text: String,
     pub name: String,

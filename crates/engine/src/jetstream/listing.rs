@@ -1,11 +1,11 @@
 //! Lists all streams of an account with few requests, including those whose leader does not respond.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use serde::Deserialize as _;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::connection::Connection;
 use super::error::Result;
@@ -26,7 +26,7 @@ pub(crate) const UNSTARTED_STREAM: &str = "the cluster lists the stream, but no 
 
 /// The streams of an account.
 #[derive(Debug, Clone, Default)]
-pub struct StreamListing {
+pub(crate) struct StreamListing {
     /// The streams whose leader responded, sorted by name.
     pub infos: Vec<StreamInfo>,
     /// The streams that did not respond, sorted by name.
@@ -37,7 +37,7 @@ pub struct StreamListing {
 
 /// A stream that does not respond.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnresponsiveStream {
+pub(crate) struct UnresponsiveStream {
     /// The name of the stream.
     pub name: String,
     /// The peers of the stream, if the meta leader reports all of them as offline.
@@ -47,27 +47,6 @@ pub struct UnresponsiveStream {
 }
 
 impl Connection {
-    /// Returns the configurations of the account's streams by name. Omits streams whose leader does not respond.
-    ///
-    /// # Errors
-    /// [`super::RequestError`] when the meta leader does not respond.
-    pub async fn stream_configs(&self) -> Result<BTreeMap<String, Map<String, Value>>> {
-        let configs: Vec<Value> = if self.fits_list(None, None).await {
-            let items = self.read_stream_list().await?.items.into_iter();
-            items.map(|mut info| info["config"].take()).collect()
-        } else {
-            let infos = self.list_streams(|_| true).await?.infos.into_iter();
-            infos.map(|info| info.config).collect()
-        };
-        let configs = configs.into_iter().filter_map(|config| {
-            let Value::Object(config) = config else {
-                return None;
-            };
-            Some((config.get("name")?.as_str()?.to_owned(), config))
-        });
-        Ok(configs.collect())
-    }
-
     pub(super) async fn read_stream_list(&self) -> Result<Pages<Value>> {
         self.read_pages("STREAM.LIST", self.list_timeout()).await
     }
@@ -77,7 +56,10 @@ impl Connection {
     ///
     /// # Errors
     /// [`super::RequestError`] when the meta leader does not respond.
-    pub async fn list_streams(&self, is_selected: impl Fn(&str) -> bool) -> Result<StreamListing> {
+    pub(crate) async fn list_streams(
+        &self,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> Result<StreamListing> {
         let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
         if self.fits_list(None, None).await {
             match self.read_stream_list().await {

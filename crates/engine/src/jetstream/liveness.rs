@@ -74,7 +74,7 @@ impl Connection {
     }
 
     /// Whether a subject has a responder. Only the server's "no responders" status means that it has none.
-    pub async fn has_responder(&self, subject: &str) -> bool {
+    pub(crate) async fn has_responder(&self, subject: &str) -> bool {
         let response = self.check_liveness(subject).await;
         !matches!(response, Err(RequestError::NoResponders { .. }))
     }

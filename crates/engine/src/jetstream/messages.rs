@@ -16,7 +16,7 @@ use time::format_description::well_known::Rfc3339;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::transfers::{MIN_IN_FLIGHT, Reservation};
-use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::internal::model::StoredMessage;
 
 /// The most requests in flight to a near server, and to a distant one. Servers queue 10,000 for all clients.
 const MAX_REQUESTS: usize = 64;

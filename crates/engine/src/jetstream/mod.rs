@@ -59,54 +59,33 @@ mod turn;
 mod versions;
 mod violations;
 
-pub use account::{AccountLimits, AccountTotals, Usage};
-pub(crate) use account_loading::{ACCOUNT_CONNECTIONS, ACCOUNT_LOAD_TIMEOUT, AccountLoading};
-pub use advisories::{StreamAdvisory, StreamOperation};
-pub use buckets::BucketEntry;
-pub(crate) use command_line::absolute;
-#[doc(hidden)]
-pub use command_line::{is_unprintable, option_words, quote};
+pub(crate) mod internal;
+
+pub(crate) use internal::*;
+
 pub use connection::Connection;
-pub(crate) use connection::{Exporter, Membership};
-pub use consumer::{ConsumerInfo, ConsumerList};
-pub(crate) use consumer::{is_lasting, is_unused_holder, reader_of, receives_all, serves_source};
-pub use context::{ContextError, read_context, read_key_file, read_secret, selected_context};
-pub use error::{RequestError, Result};
-pub(crate) use gather::Broadcast;
-pub use inventory::StreamInventory;
-pub(crate) use listing::UNSTARTED_STREAM;
-pub use listing::{StreamListing, UnresponsiveStream};
-pub use liveness::Liveness;
+pub use context::{ContextError, read_context};
+pub use error::RequestError;
 pub use login::{KeyFile, Login};
-pub(crate) use messages::ReadAhead;
-pub use messages::read_messages;
-pub(crate) use meta_group::MetaGroup;
-pub use name_lock::NameLock;
-pub use origin::{DRILL_SERVERS_VARIABLE, DRILL_TAG};
-pub(crate) use permissions::{chunk_subjects, draw_subject};
-pub use publish::{Acknowledgement, OutgoingMessage};
-pub(crate) use pull_consumer::RESETS_CONSUMERS_SINCE;
-pub use pull_consumer::{Batch, Delivery, PullConsumer};
-pub use push_consumer::PushSubscription;
-#[doc(hidden)]
-pub use reachability::ServerComparison;
-pub use restore::{RestoreTransfer, RestoreTuning};
-pub(crate) use route::Route;
 pub use settings::ConnectSettings;
+pub use tls::Tls;
+
+pub(crate) use account_loading::{ACCOUNT_CONNECTIONS, ACCOUNT_LOAD_TIMEOUT, AccountLoading};
+pub(crate) use command_line::absolute;
+pub(crate) use connection::{Exporter, Membership};
+pub(crate) use consumer::{is_lasting, is_unused_holder, reader_of, receives_all, serves_source};
+pub(crate) use gather::Broadcast;
+pub(crate) use listing::UNSTARTED_STREAM;
+pub(crate) use messages::ReadAhead;
+pub(crate) use meta_group::MetaGroup;
+pub(crate) use permissions::{chunk_subjects, draw_subject};
+pub(crate) use pull_consumer::RESETS_CONSUMERS_SINCE;
+pub(crate) use route::Route;
 pub(crate) use size_bounds::{ITEMS_PER_PAGE, KnownSizes};
-pub use snapshot::{Snapshot, SnapshotOptions};
-pub use stored::StoredSequences;
 pub(crate) use stored::{KnownSequences, SequenceListing};
-pub use stream::{ClusterInfo, ExternalApi, PeerInfo, StreamInfo, StreamState, UpstreamInfo};
 pub(crate) use subjects::{Lookup, SUBJECTS_PER_PAGE};
-#[doc(hidden)]
-pub use successor::Succession;
 pub(crate) use system::DatedReport;
-pub use system::{ReplicaState, ServerReport};
 pub(crate) use system::{SERVER_PING_JSZ, sync_delay};
 pub(crate) use tenure::DATES_RESTORES_SINCE;
-pub use tls::Tls;
 pub(crate) use turn::Turn;
 pub(crate) use versions::{SERVER_PING, Server};
-#[doc(hidden)]
-pub use {context::context_names, jwt::Jwt};

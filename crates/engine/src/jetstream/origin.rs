@@ -8,15 +8,13 @@ use super::cache::{KnownAccount, UserInfo};
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
-use lifeboat_archive::model::Origin;
+use lifeboat_archive::internal::model::Origin;
 
 /// How long a request for the account that got no response is not repeated.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// The servers of drills and labs have this tag.
-#[doc(hidden)]
 pub const DRILL_TAG: &str = "lifeboat-drill";
 /// A drill lists its addresses in this variable of its scripts.
-#[doc(hidden)]
 pub const DRILL_SERVERS_VARIABLE: &str = "LIFEBOAT_DRILL_SERVERS";
 
 impl Connection {
@@ -46,7 +44,6 @@ impl Connection {
 
     /// Whether the servers are known to be those of a drill or lab. Servers on Kubernetes lack the tag, and a user can lack the
     /// permission to read it. The script of a drill knows without the tag.
-    #[doc(hidden)]
     pub async fn is_to_drill(&self) -> bool {
         if std::env::var_os(DRILL_SERVERS_VARIABLE).is_some() {
             return true;
@@ -59,11 +56,7 @@ impl Connection {
     ///
     /// # Errors
     /// If the streams can't be listed.
-    pub async fn account_origin(&self) -> Result<Origin> {
-        self.account_origin_boxed().await
-    }
-
-    fn account_origin_boxed(&self) -> BoxFuture<'_, Result<Origin>> {
+    pub fn account_origin(&self) -> BoxFuture<'_, Result<Origin>> {
         Box::pin(async move {
             if self.is_backup() {
                 let names = self.reach_overview().await?;

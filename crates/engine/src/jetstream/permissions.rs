@@ -97,7 +97,7 @@ impl Connection {
     ///
     /// # Errors
     /// When the server does not respond.
-    pub async fn denied_subjects(
+    pub(crate) async fn denied_subjects(
         &self,
         subjects: impl IntoIterator<Item = &String>,
     ) -> Result<BTreeSet<String>> {

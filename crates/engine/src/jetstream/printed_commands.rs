@@ -12,7 +12,6 @@ impl Connection {
     }
 
     /// Like [`Self::restore_command`], for any command and arguments.
-    #[doc(hidden)]
     pub fn command_line(&self, command: &str, arguments: &[String]) -> String {
         self.options.command_with(command, arguments)
     }

@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::consumer::ConsumerInfo;
 use super::error::Result;
 use super::publish::header_block;
-use lifeboat_archive::model::{ConsumerPosition, StoredMessage};
+use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
 
 /// The first version that can reset a consumer to a sequence. It is also the first version that rejects a consumer
 /// if the client requests another storage type than the existing one.
@@ -127,14 +127,12 @@ impl PullConsumer {
     }
 
     /// Deletes the consumer.
-    #[doc(hidden)]
     pub async fn delete(&self) -> Result<()> {
         let call = format!("CONSUMER.DELETE.{}.{}", self.stream, self.name);
         self.connection.command(&call, &json!({})).await
     }
 
     /// Asks the leader of the consumer to step down.
-    #[doc(hidden)]
     pub async fn step_down(&self) -> Result<()> {
         let call = format!("CONSUMER.LEADER.STEPDOWN.{}.{}", self.stream, self.name);
         self.connection.command(&call, &json!({})).await
@@ -150,7 +148,6 @@ impl PullConsumer {
     }
 
     /// Like [`PullConsumer::pull`], and reports each message when it arrives.
-    #[doc(hidden)]
     pub async fn pull_with(
         &self,
         count: usize,

@@ -23,7 +23,7 @@ use super::memory::KnownConsumer;
 use super::pages::Pages;
 use super::size_bounds::ListSize;
 use super::stream::StreamInfo;
-use lifeboat_archive::model::is_short_lived;
+use lifeboat_archive::internal::model::is_short_lived;
 
 /// The number of streams or consumers that are asked at the same time. Servers queue 10,000 requests.
 const MAX_CONCURRENT: usize = 128;
@@ -81,7 +81,6 @@ impl StreamReports {
 
 impl Connection {
     /// Whether the meta leader did not respond to the last request of a backup.
-    #[doc(hidden)]
     pub fn is_meta_lost(&self) -> bool {
         self.with_memory(|memory| memory.meta_lost_at.is_some())
     }
@@ -154,7 +153,6 @@ impl Connection {
     }
 
     /// Like [`Connection::stream_names`]. Returns nothing if there is no meta leader.
-    #[doc(hidden)]
     pub async fn reach_stream_names(&self) -> Result<Option<Vec<String>>> {
         (self.try_meta(|meta| async move { meta.stream_names().await })).await
     }

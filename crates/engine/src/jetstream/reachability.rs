@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::connection::Connection;
 use super::stream::StreamInfo;
-use lifeboat_archive::model::NameFilter;
+use lifeboat_archive::internal::model::NameFilter;
 
 /// The number of silent streams that are asked, and that of the others. Each response causes an advisory.
 const SAMPLE: usize = 8;
@@ -25,8 +25,6 @@ const AVOID_META_FOR: Duration = Duration::from_secs(10);
 
 /// How another server differs from the connected one.
 #[derive(Debug, Clone, Copy, Default)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct ServerComparison {
     /// Whether only the other one reaches some stream, or the meta leader.
     pub has_gains: bool,
@@ -46,13 +44,11 @@ struct Responses {
 
 impl Connection {
     /// Whether a selected stream or the meta leader did not respond to the last backup.
-    #[doc(hidden)]
     pub fn has_silence(&self, names: &NameFilter) -> bool {
         self.is_meta_lost() || !self.sample(names, true).is_empty()
     }
 
     /// Whether the meta leader and a sample of the selected streams respond now.
-    #[doc(hidden)]
     pub async fn reaches_all(&self, names: &NameFilter) -> bool {
         let streams = [self.sample(names, true), self.sample(names, false)].concat();
         let own = self.collect_responses(&streams).await;
@@ -60,7 +56,6 @@ impl Connection {
     }
 
     /// Asks the meta leader and a sample of the selected streams through both connections at once.
-    #[doc(hidden)]
     pub async fn compare_server(&self, other: &Self, names: &NameFilter) -> ServerComparison {
         let expected = self.sample(names, false);
         let streams = [self.sample(names, true), expected.clone()].concat();
@@ -83,7 +78,6 @@ impl Connection {
     }
 
     /// Continues the backups of the `earlier` connection, with which it was compared.
-    #[doc(hidden)]
     pub fn take_over(&self, earlier: &Self, comparison: ServerComparison) {
         let mut memory = earlier.with_memory(|memory| memory.for_next_server(true));
         memory.avoids_meta_until =
@@ -95,7 +89,6 @@ impl Connection {
     }
 
     /// Whether both are connected to the same server.
-    #[doc(hidden)]
     pub fn has_server_of(&self, other: &Self) -> bool {
         self.client().server_info().server_id == other.client().server_info().server_id
     }
@@ -105,7 +98,7 @@ impl Connection {
         self.ask_quickly(stream).await.is_some()
     }
 
-    async fn ask_quickly(&self, stream: &str) -> Option<StreamInfo> {
+    pub(crate) async fn ask_quickly(&self, stream: &str) -> Option<StreamInfo> {
         let (call, body) = (format!("STREAM.INFO.{stream}"), json!({}));
         let info = self.call_within::<StreamInfo>(&call, &body, self.short_timeout());
         (info.await.ok()).filter(|info| info.is_from_leader() && !info.is_losing_quorum())

@@ -1,6 +1,5 @@
 //! Reads and changes the [`Memory`] of a connection.
 
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use super::connection::Connection;
@@ -11,8 +10,7 @@ const CONFIRMED_FOR: Duration = Duration::from_secs(300);
 
 impl Connection {
     pub(super) fn with_memory<T>(&self, work: impl FnOnce(&mut Memory) -> T) -> T {
-        let memories = self.cache().memories.lock();
-        let mut memories = memories.unwrap_or_else(PoisonError::into_inner);
+        let mut memories = self.cache().memories.lock();
         work(memories.entry(self.api_prefix().to_owned()).or_default())
     }
 

@@ -12,7 +12,7 @@ use super::error::{RequestError, Result};
 use super::publish::{Acknowledgement, OutgoingMessage};
 use super::response::decode;
 use super::stream::StreamInfo;
-use lifeboat_archive::model::continuity::StreamKind;
+use lifeboat_archive::internal::model::continuity::StreamKind;
 
 const LOCAL_API: &str = "$JS.API";
 

@@ -9,7 +9,6 @@ use super::error::{RequestError, Result};
 
 impl Connection {
     /// Adds a server without a reconnect, as the gossip of a cluster would.
-    #[doc(hidden)]
     pub async fn add_server(&mut self, url: &str) -> Result<()> {
         Arc::make_mut(&mut self.settings)
             .servers

@@ -60,7 +60,6 @@ impl ConnectSettings {
     }
 
     /// Returns the name or the nkey by which a server configuration knows the user.
-    #[doc(hidden)]
     pub async fn user_name(&self) -> Option<String> {
         let fields = self.effective_login().fields("").await.ok()?;
         fields["user"]
@@ -70,7 +69,6 @@ impl ConnectSettings {
     }
 
     /// Returns the host and the port of each server.
-    #[doc(hidden)]
     pub fn endpoints(&self) -> Vec<(String, u16)> {
         let addresses = self.parse_addresses().unwrap_or_default();
         addresses
@@ -201,7 +199,7 @@ impl ConnectSettings {
             self.login.apply(options).await
         };
         let options = options.await;
-        options.map_err(|reason| self.unreachable(reason))
+        options.map_err(RequestError::InvalidSettings)
     }
 
     pub(super) fn unreachable(&self, reason: String) -> RequestError {

@@ -59,7 +59,7 @@ impl SnapshotOptions {
 
     /// Halves the chunk size and the window, for a retry on a slow link.
     #[must_use]
-    pub fn with_smaller_chunks(&self, connection: &Connection) -> Self {
+    pub(crate) fn with_smaller_chunks(&self, connection: &Connection) -> Self {
         const MIN_CHUNK_BYTES: usize = 16 << 10;
         let chunk = (self.chunk(connection) / 2).max(MIN_CHUNK_BYTES);
         let window = self.window_bytes.unwrap_or(WINDOW_BYTES) / 2;
@@ -160,7 +160,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// [`RequestError::Unreadable`] when the state is invalid.
-    pub fn stream_state(&self) -> Result<StreamState> {
+    pub(crate) fn stream_state(&self) -> Result<StreamState> {
         StreamState::deserialize(&self.state).map_err(RequestError::unreadable(&self.subject))
     }
 
@@ -168,7 +168,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// When the server aborts the snapshot or stops sending.
-    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>> {
+    pub(crate) async fn next_chunk(&mut self) -> Result<Option<Bytes>> {
         let (subject, chunks) = (&self.subject, &mut self.chunks);
         let message = (self.connection)
             .next_transfer_message(chunks, subject, self.connect_count, CHUNK_TIMEOUT)

@@ -17,8 +17,8 @@ use super::error::Result;
 use super::messages::ReadAhead;
 use super::size_bounds::digits;
 use super::stream::{StreamInfo, StreamState};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::StoredMessage;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::StoredMessage;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
 pub(super) const MAX_LISTED: u64 = 100_000;
@@ -137,7 +137,7 @@ impl Connection {
         let fits_link = self.max_deleted(stream, state.last_seq);
         if state.num_deleted > MAX_LISTED.min(fits_link) {
             let (mut read_ahead, mut found) = (ReadAhead::new(self), 0);
-            let probing = self.probe(stream, (candidates.clone(), ">"), &mut read_ahead, |_| {
+            let probing = self.probe(stream, candidates.clone(), ">", &mut read_ahead, |_| {
                 found += 1;
                 found < enough
             });
@@ -248,7 +248,8 @@ impl Connection {
     pub(crate) async fn probe(
         &self,
         stream: &str,
-        (candidates, filter): (Sequences, &str),
+        candidates: Sequences,
+        filter: &str,
         read_ahead: &mut ReadAhead<'_>,
         mut on_message: impl FnMut(&StoredMessage) -> bool,
     ) -> Result<Sequences> {

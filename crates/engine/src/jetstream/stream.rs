@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 use super::connection::Connection;
 use super::error::Result;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 /// JetStream's error number for a request with a body where none is expected.
 const UNEXPECTED_BODY: u32 = 10003;
@@ -54,7 +54,7 @@ pub struct UpstreamInfo {
     pub(crate) lag: u64,
     /// How far a source has copied it. Servers report that from 2.15 on.
     #[serde(default)]
-    seq: Option<u64>,
+    pub(crate) seq: Option<u64>,
 }
 
 /// The JetStream API of another domain or account.
@@ -193,7 +193,7 @@ impl StreamInfo {
     }
 
     /// Whether the stream has the messages of another one at the same sequences, for all subjects.
-    pub fn is_full_mirror(&self) -> bool {
+    pub(crate) fn is_full_mirror(&self) -> bool {
         let Some(mirror) = self.settings().mirror() else {
             return false;
         };
@@ -334,7 +334,6 @@ impl Connection {
     }
 
     /// Removes the messages whose subjects match a filter, except the newest ones.
-    #[doc(hidden)]
     pub async fn purge_subject(&self, name: &str, filter: &str, keep: u64) -> Result<()> {
         let body = json!({ "filter": filter, "keep": keep });
         self.command(&format!("STREAM.PURGE.{name}"), &body).await
@@ -350,7 +349,11 @@ impl Connection {
     }
 
     /// Subscribes to subjects for the given time. Returns the first subject to which a client publishes.
-    pub async fn detect_publisher(&self, subjects: &[String], within: Duration) -> Option<String> {
+    pub(crate) async fn detect_publisher(
+        &self,
+        subjects: &[String],
+        within: Duration,
+    ) -> Option<String> {
         let mut subscriptions = Vec::new();
         for subject in subjects {
             // Subjects to which the user may not subscribe are skipped.

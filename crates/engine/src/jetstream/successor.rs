@@ -4,7 +4,6 @@
 //! So a continuous backup replaces its connection. Each new one begins with another server; `reachability` compares what that
 //! reaches with the connected one, and the backup alternates if each side of a partition has streams.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use async_nats::ServerAddr;
@@ -23,7 +22,6 @@ const MAX_ANNOUNCED: usize = 100;
 
 /// Opens connections that replace each other. Each begins with another server.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Succession {
     /// The addresses that servers have announced, newest first.
     announced: Vec<ServerAddr>,
@@ -87,7 +85,6 @@ impl Succession {
 impl Connection {
     /// Opens a connection for the long transfer of a stream, so that the responses on this one do not queue behind it. Returns
     /// this one if the servers accept no other, or if that leads to the wrong side of a partition.
-    #[doc(hidden)]
     pub async fn for_background(&self, stream: &str) -> Self {
         let opened = Succession::default()
             .open(self.settings(), Some(self))
@@ -104,7 +101,6 @@ impl Connection {
     }
 
     /// Takes over what another connection knows about the sizes in a stream behind a leaf connection.
-    #[doc(hidden)]
     pub fn adopt_sizes(&self, other: &Self, stream: &str) {
         if let Some(link) = other.with_stream(stream, |known| known.link.clone()) {
             self.with_stream(stream, |known| known.link = Some(link));
@@ -127,7 +123,6 @@ async fn open_limited(
     let connection = Connection::open_at(settings, addresses, options).await?;
     if let Some(earlier) = earlier {
         let memories = earlier.cache().memories.lock();
-        let memories = memories.unwrap_or_else(PoisonError::into_inner);
         for (prefix, memory) in memories.iter() {
             (connection.with_api(prefix))
                 .with_memory(|own| *own = memory.for_next_server(!earlier.is_connected()));

@@ -15,7 +15,7 @@ use super::error::{RequestError, Result};
 use super::gather::Broadcast;
 use super::response::decode;
 use super::settings::ConnectSettings;
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::parse_time_ns;
 
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";
@@ -24,7 +24,7 @@ pub(crate) const SERVER_PING_JSZ: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
 /// The configuration and replicas of a server, as it reports them.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct ServerReport {
+pub(crate) struct ServerReport {
     /// The server name.
     pub name: String,
     /// The longest time until acknowledged messages are on disk. `None` if the server syncs them first.
@@ -60,7 +60,7 @@ pub struct ReplicaState {
 impl Connection {
     /// Returns the name of the connected server if that server handles the API calls. Returns `None` if they go
     /// to another domain or to an imported API.
-    pub fn connected_server(&self) -> Option<String> {
+    pub(crate) fn connected_server(&self) -> Option<String> {
         let server = self.client().server_info();
         let is_local = server.jetstream && self.api_subject("INFO") == "$JS.API.INFO";
         is_local.then_some(server.server_name)
@@ -70,7 +70,7 @@ impl Connection {
     ///
     /// # Errors
     /// [`RequestError`] when the server does not respond.
-    pub async fn account_name(&self) -> Result<String> {
+    pub(crate) async fn account_name(&self) -> Result<String> {
         Ok(self.user_info().await?.account)
     }
 
@@ -86,22 +86,6 @@ impl Connection {
             account,
             server_tags,
         })
-    }
-
-    /// Asks every server for its replicas of an account's streams. Stops when all servers in `expected` have
-    /// responded, when no further responses arrive, or after the timeout. Servers that do not respond are missing
-    /// in the result.
-    ///
-    /// # Errors
-    /// [`RequestError::NoResponders`] when the connection does not belong to the system account.
-    pub async fn server_reports(
-        &self,
-        account: &str,
-        expected: Option<&BTreeSet<String>>,
-        within: Duration,
-    ) -> Result<Vec<ServerReport>> {
-        let reports = self.dated_reports(account, expected, within).await?;
-        Ok(reports.into_iter().map(|report| report.server).collect())
     }
 
     pub(crate) async fn dated_reports(

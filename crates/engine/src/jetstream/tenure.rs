@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::internal::offline::sha256;
 
 /// Older servers can give a restored stream the creation time of its backup, and an updated one that of a restart.
 pub(crate) const DATES_RESTORES_SINCE: Version = Version::new(2, 15, 0);

@@ -19,8 +19,8 @@ use async_nats::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, U
 use async_nats::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
-use lifeboat_archive::files::read_settings;
-use lifeboat_archive::model::decode_text;
+use lifeboat_archive::internal::files::read_settings;
+use lifeboat_archive::internal::model::decode_pem;
 use rustls_native_certs::load_native_certs;
 
 /// Causes and remedies by the name of an error of webpki. rustls exposes most of these errors only as text.
@@ -134,8 +134,7 @@ pub(super) fn remedy(error: &str) -> Option<&'static str> {
 
 fn read_pem(path: &Path) -> Result<String, String> {
     let content = read_settings(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    // The text around the blocks can have any encoding.
-    Ok(decode_text(&content).unwrap_or_else(|_| String::from_utf8_lossy(&content).into_owned()))
+    Ok(decode_pem(&content))
 }
 
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {

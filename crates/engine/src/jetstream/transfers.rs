@@ -5,10 +5,11 @@
 //! can have in flight, and together reserve no more than the link has carried in a second.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 /// The bytes that may be in flight on any link. They take 3.4 seconds at 10 Mbit/s.
@@ -48,7 +49,7 @@ pub(crate) struct Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.transfers.state().reserved -= self.bytes;
+        self.transfers.state.lock().reserved -= self.bytes;
     }
 }
 
@@ -79,13 +80,9 @@ impl State {
 }
 
 impl Transfers {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Counts bytes that have arrived at the other end.
     pub(super) fn record(&self, bytes: usize) {
-        self.state().record(bytes as u64, Instant::now());
+        self.state.lock().record(bytes as u64, Instant::now());
     }
 
     /// Waits until this many more bytes may be in flight. Each running transfer has its own timeouts.
@@ -96,7 +93,7 @@ impl Transfers {
             Ok(first) => first,
             Err(_) => self.queue.lock().await,
         };
-        while !self.state().try_reserve(bytes) {
+        while !self.state.lock().try_reserve(bytes) {
             has_waited = true;
             pause_for(POLL_INTERVAL).await;
         }
@@ -116,7 +113,7 @@ impl Transfers {
     ) -> Option<T> {
         let mut response = pin!(response);
         let (mut moved, ahead) = {
-            let state = self.state();
+            let state = self.state.lock();
             (state.moved, state.reserved)
         };
         // Each transfer can add a window until the request reaches the server.
@@ -125,7 +122,7 @@ impl Transfers {
             if let Ok(response) = timeout(within, &mut response).await {
                 return Some(response);
             }
-            let before = std::mem::replace(&mut moved, self.state().moved);
+            let before = std::mem::replace(&mut moved, self.state.lock().moved);
             if moved == before || moved > last_ahead {
                 return None;
             }

@@ -5,6 +5,7 @@
 //! From 2.14 on, the copy of a queue reads through a durable consumer, and acknowledges only its own position. If that
 //! consumer is further behind than `max_ack_pending`, as when the queue was saved first, it waits for good.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Map, Value};
@@ -14,7 +15,7 @@ use crate::copies::{STARTS, UpstreamName};
 use crate::jetstream::{
     ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, is_unused_holder, reader_of,
 };
-use lifeboat_archive::Consumer;
+use lifeboat_archive::internal::Consumer;
 
 /// Upstreams send a heartbeat every second.
 const DOUBTFUL_SILENCE: Duration = Duration::from_secs(20);
@@ -47,7 +48,7 @@ pub(crate) fn find_stall(
     name: UpstreamName<'_>,
     upstreams: &[StreamState],
 ) -> Option<Stall> {
-    if earlier.state.last_seq < now.state.last_seq {
+    if earlier.state.last_seq < now.state.last_seq && !has_kept_position([earlier, now], name) {
         return None;
     }
     let lag_of = |copy: &StreamInfo| {
@@ -69,6 +70,17 @@ pub(crate) fn find_stall(
     };
     let is_behind = lag_of(now).is_some() || (takes_all && upstreams.iter().any(has_more));
     is_behind.then_some(Stall::Mirror)
+}
+
+/// Other sources and publishers advance a stream too. From 2.15 on, servers report the position of each source that has one.
+fn has_kept_position([earlier, now]: [&StreamInfo; 2], name: UpstreamName<'_>) -> bool {
+    let positions_in = |copy: &StreamInfo| {
+        let sources = copy.sources.iter();
+        let links = sources.filter(|link| UpstreamName::of_report(link) == name);
+        links.map(|link| link.seq).collect::<BTreeSet<_>>()
+    };
+    let reports_positions = now.sources.iter().any(|link| link.seq.is_some());
+    reports_positions && positions_in(earlier) == positions_in(now)
 }
 
 /// Whether the consumer of a copy has waited for acknowledgements at both looks, although it has more to deliver.
@@ -153,7 +165,7 @@ impl RestoredUpstream<'_> {
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_archive::ConsumerState;
+    use lifeboat_archive::internal::ConsumerState;
     use serde_json::json;
 
     use super::*;

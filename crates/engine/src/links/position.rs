@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::judge::Position;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo, read_messages};
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::model::continuity::LastCopied;
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::model::continuity::LastCopied;
 
 /// The most subjects whose last message is requested.
 const MAX_SUBJECTS: usize = 32;

@@ -20,8 +20,10 @@ use super::surplus::{find_surplus, visible_surplus};
 use crate::continuity::first_time_ns;
 use crate::copies::{UpstreamName, short_hash};
 use crate::jetstream::{Connection, ConsumerList, StreamInfo, UpstreamInfo};
-use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied, Mark, UpstreamStart};
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::continuity::{
+    CopyDoubt, Fit, LastCopied, Mark, UpstreamStart,
+};
+use lifeboat_archive::internal::model::parse_time_ns;
 
 /// A mirror, or one source of a stream.
 #[derive(Clone)]
@@ -165,9 +167,14 @@ impl RunningCopy<'_> {
                     info: &upstream.info,
                 },
             ];
-            let anchors = (BTreeSet::from([anchor]), BTreeSet::new());
+            let anchors = BTreeSet::from([anchor]);
             let mut search = budget
-                .run(ForkSearch::open(streams, self.upstream, anchors))
+                .run(ForkSearch::open(
+                    streams,
+                    self.upstream,
+                    anchors,
+                    BTreeSet::new(),
+                ))
                 .await?;
             // A search that ends early reports only a sample.
             let _ended = timeout_at(deadline, search.compare(Depth::All)).await;

@@ -1,8 +1,8 @@
 //! Bounds the time that a plan loses to streams that do not respond, however many others it has to search.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 /// How long the requests of one check may take together. A lost region must not delay a restore for long.
@@ -18,11 +18,10 @@ impl SearchBudget {
 
     /// Returns nothing after an error, or if the time is over.
     pub(crate) async fn run<T, E>(&self, search: impl Future<Output = Result<T, E>>) -> Option<T> {
-        let lock = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (left, began) = (*lock(), Instant::now());
+        let (left, began) = (*self.0.lock(), Instant::now());
         let found = timeout(left, search).await.ok().and_then(Result::ok);
         if found.is_none() {
-            let mut now = lock();
+            let mut now = self.0.lock();
             // Concurrent searches have lost the same time.
             *now = left.saturating_sub(began.elapsed()).min(*now);
         }
@@ -50,6 +49,6 @@ mod tests {
             budget.run(std::future::pending::<Result<(), ()>>()).await,
             None
         );
-        assert_eq!(*budget.0.lock().unwrap(), Duration::ZERO);
+        assert_eq!(*budget.0.lock(), Duration::ZERO);
     }
 }

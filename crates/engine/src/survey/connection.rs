@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::roll_call::RollCall;
 use crate::jetstream::{ConnectSettings, Connection, RequestError, Result};
-use lifeboat_archive::model::Origin;
+use lifeboat_archive::internal::model::Origin;
 
 const PARALLEL_LOGINS: usize = 16;
 /// The wait for a better server, after one has reported absent members.
@@ -47,6 +47,7 @@ impl SystemConnection {
             let mut best = loop {
                 match attempts.next().await {
                     Some(Ok(first)) => break first,
+                    Some(Err(error @ RequestError::InvalidSettings(_))) => return Err(error),
                     Some(Err(error)) => reasons.insert(explain(error)),
                     None => {
                         let reason = Vec::from_iter(reasons).join("; ");

@@ -10,8 +10,8 @@ use super::roll_call::RollCall;
 use super::streams::{SeenStream, Survey};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{Connection, RequestError, Result};
-use lifeboat_archive::model::{SubjectPattern, copy_configs};
-use lifeboat_archive::offline::{ImportedStream, is_mirror};
+use lifeboat_archive::internal::model::{SubjectPattern, copy_configs};
+use lifeboat_archive::internal::offline::{ImportedStream, is_mirror};
 
 const PARALLEL_ACCOUNTS: usize = 8;
 
@@ -144,7 +144,7 @@ pub(crate) async fn find_imports(
         let mut imports = detail["imports"].as_array().into_iter().flatten();
         let exporter = match own_apis.iter().any(|own| own == api) {
             true => account,
-            false => imports.find(|one| is_import_of(one, (api, stream), &own_apis))?["account"]
+            false => imports.find(|one| is_import_of(one, api, stream, &own_apis))?["account"]
                 .as_str()?,
         };
         let mut import = ImportedStream::default();
@@ -162,7 +162,7 @@ pub(crate) async fn find_imports(
 }
 
 /// Whether an import takes the requests with which a copy reads a stream to one of these APIs.
-fn is_import_of(import: &Value, (api, stream): (&str, &str), apis: &[String]) -> bool {
+fn is_import_of(import: &Value, api: &str, stream: &str, apis: &[String]) -> bool {
     let overlaps = |field: &str, api: &str| {
         let own = import[field]
             .as_str()

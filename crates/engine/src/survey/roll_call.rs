@@ -9,9 +9,9 @@ use serde_json::json;
 use super::room::Room;
 use super::server::Server;
 use crate::jetstream::{Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ};
-use lifeboat_archive::model::config::Storage;
-use lifeboat_archive::model::{Origin, count};
-use lifeboat_archive::offline::short_hash;
+use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_archive::internal::model::{Origin, count};
+use lifeboat_archive::internal::offline::short_hash;
 
 /// The wait for servers outside of the meta group, after its members have responded.
 const LINGER: Duration = Duration::from_millis(50);
@@ -20,7 +20,6 @@ const HEARD_WITHIN: Duration = Duration::from_millis(1500);
 
 /// The members of a Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Quorum {
     /// The number of members.
     pub members: usize,

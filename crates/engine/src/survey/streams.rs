@@ -19,9 +19,9 @@ use crate::jetstream::{
     Broadcast, Connection, ConsumerInfo, PeerInfo, ReplicaState, Result, SERVER_PING_JSZ,
     StreamInfo,
 };
-use lifeboat_archive::is_valid_name;
-use lifeboat_archive::model::config::{ConsumerConfig, Storage};
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::is_valid_name;
+use lifeboat_archive::internal::model::config::{ConsumerConfig, Storage};
+use lifeboat_archive::internal::model::parse_time_ns;
 
 const PARALLEL_ACCOUNTS: usize = 8;
 /// A source with a backlog that has stored nothing for this long has stopped.

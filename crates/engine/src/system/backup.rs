@@ -14,13 +14,12 @@ use crate::backup::{
     AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts, now,
 };
 use crate::survey::SystemConnection;
-use lifeboat_archive::compat::remarks::AccountMention;
-use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
-use lifeboat_archive::offline::{Staging, SystemRecord};
+use lifeboat_archive::internal::compat::remarks::AccountMention;
+use lifeboat_archive::internal::offline::StreamRecord::{Failed, Saved};
+use lifeboat_archive::internal::offline::{Staging, SystemRecord};
 
 /// The result of a system's backup.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SystemSummary {
     /// The directory of the backup.
     pub directory: PathBuf,
@@ -54,17 +53,7 @@ impl SystemSummary {
 ///
 /// # Errors
 /// If the accounts can't be listed, the patterns select no stream, or the directory can't be written.
-pub async fn back_up_system(
-    system: &SystemConnection,
-    logins: &Logins,
-    target: &Path,
-    options: &SystemOptions,
-    progress: &dyn AccountProgress,
-) -> Result<SystemSummary> {
-    back_up_system_boxed(system, logins, target, options, progress).await
-}
-
-fn back_up_system_boxed<'a>(
+pub fn back_up_system<'a>(
     system: &'a SystemConnection,
     logins: &'a Logins,
     target: &'a Path,

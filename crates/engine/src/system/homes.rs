@@ -8,8 +8,9 @@ use serde_json::{Map, Value};
 use crate::backup::AccountPlan;
 use crate::jetstream::Connection;
 use crate::survey::{Placement, RollCall, Survey};
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::AccountEntry;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::AccountEntry;
 
 fn has_gateways(call: &RollCall) -> bool {
     call.origin().clusters.len() > 1
@@ -61,7 +62,7 @@ pub(super) fn plan_homes(
         }
     }
     if !moved.is_empty() {
-        plan.notes.push(format!(
+        plan.findings.add(topics::ADAPTED_SETTINGS, format!(
             "these streams have no placement and can't return to their clusters, so they are restored in that of the login: {}; set `placement` to move them",
             moved.join(", ")
         ));

@@ -10,12 +10,11 @@ use serde::Serialize;
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::jetstream::Jwt;
 use crate::survey::{Resolver, SystemConnection};
-use lifeboat_archive::offline::AccountEntry;
+use lifeboat_archive::internal::offline::AccountEntry;
 
 /// What a restore does with the JWT of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum JwtAction {
     /// No server has one, so it is pushed.
     Add,

@@ -16,12 +16,14 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::Connection;
 use crate::links::{CHECK_TIMEOUT, SearchBudget};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
-use lifeboat_archive::offline::AccountEntry;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::AccountEntry;
 
 /// Checks that each prefix leads to the same account as at the backup.
 pub(super) async fn check_imports(
     system: &SystemConnection,
-    (id, entry): (&str, &AccountEntry),
+    id: &str,
+    entry: &AccountEntry,
     plan: &mut AccountPlan,
 ) -> Result<()> {
     let saved = BTreeSet::from_iter(entry.imports.iter().map(|one| (&*one.api, &*one.stream)));
@@ -45,7 +47,8 @@ pub(super) async fn check_imports(
         let lack = imports.find_lacking(&copy.config)?;
         Some(format!("stream {} {lack}", copy.stream))
     });
-    plan.missing.extend(Vec::from_iter(lacks));
+    let lacks: Vec<String> = lacks.collect();
+    plan.findings.add_all(topics::BROKEN_COPY, lacks);
     let imports = imports.streams;
     for saved in entry
         .imports
@@ -66,7 +69,7 @@ pub(super) async fn check_imports(
                     "it has copied {label} from account {exporter}, but these servers import that from account {}; correct the import",
                     other.account
                 )),
-                None => plan.missing.push(format!(
+                None => plan.findings.add(topics::BROKEN_COPY, format!(
                     "stream {copy} receives no new messages, because these servers do not import {label} from account {exporter}; add the import"
                 )),
             }
@@ -77,11 +80,13 @@ pub(super) async fn check_imports(
 
 /// Finds the restored and the surviving copies that would skip or repeat messages of another account.
 pub(super) async fn check_copies(
-    (system, logins): (&SystemConnection, &Logins),
-    (survey, span): (&Survey, &BackupSpan),
+    system: &SystemConnection,
+    logins: &Logins,
+    survey: &Survey,
+    span: &BackupSpan,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
-    check_upstreams((system, logins), (survey, span), accounts).await?;
+    check_upstreams(system, logins, survey, span, accounts).await?;
     reject_replaced_readers(accounts);
     let restored = BTreeSet::from_iter(accounts.iter().flat_map(|(id, account)| {
         let sent = account.plan.streams().filter(|one| one.sends_messages());
@@ -110,15 +115,17 @@ pub(super) async fn check_copies(
         .chain(&kept)
         .map(|link| link.key.account.clone())
         .collect();
-    let readers = connect((system, logins), accounts, ids).await;
+    let readers = connect(system, logins, accounts, ids).await;
     check_copies_of_kept(&kept, &readers, accounts).await;
     check_survivors(&survivors, &readers, accounts).await
 }
 
 /// Compares the backups of copies with the upstreams that the plans of their accounts have left out.
 async fn check_upstreams(
-    (system, logins): (&SystemConnection, &Logins),
-    (survey, span): (&Survey, &BackupSpan),
+    system: &SystemConnection,
+    logins: &Logins,
+    survey: &Survey,
+    span: &BackupSpan,
     accounts: &mut BTreeMap<String, PlannedAccount>,
 ) -> Result<()> {
     let mut staying = BTreeSet::new();
@@ -128,7 +135,7 @@ async fn check_upstreams(
     }
     let staying = (staying.into_iter()).filter(|key| survey.streams.contains_key(key));
     let ids = staying.map(|key| key.account).collect();
-    let readers = connect((system, logins), accounts, ids).await;
+    let readers = connect(system, logins, accounts, ids).await;
     let (mut saved, mut copies) = (BTreeMap::new(), Vec::new());
     for (id, account) in accounts {
         let own_span = account.plan.span.clone();
@@ -166,7 +173,7 @@ async fn check_upstreams(
                 }),
             })
         };
-        check_linked_upstreams((backup, plan), state_of, budget).await?;
+        check_linked_upstreams(backup, plan, state_of, budget).await?;
     }
     Ok(())
 }
@@ -207,8 +214,8 @@ fn reject_replaced_readers(accounts: &mut BTreeMap<String, PlannedAccount>) {
     });
     refuse_replaced_readers(&mut Vec::from_iter(all));
     for PlannedAccount { plan, .. } in accounts.values_mut() {
-        let refused = plan.streams().filter(|one| !one.obstacles.is_empty());
-        let refused = refused.map(|one| (one.stream.clone(), one.obstacles.join("; ")));
+        let refused = plan.streams().filter(|plan| plan.has_obstacle());
+        let refused = refused.map(|plan| (plan.stream.clone(), plan.refusals().join("; ")));
         for (stream, reasons) in Vec::from_iter(refused) {
             plan.reject(&stream, reasons);
         }
@@ -261,7 +268,7 @@ async fn check_copies_of_kept(
 
     for (id, remark) in ids.into_iter().zip(check_kept_links(&kept).await) {
         if let Some((account, remark)) = accounts.get_mut(id).zip(remark) {
-            account.plan.add_remark(remark);
+            account.plan.findings.push(remark);
         }
     }
 }

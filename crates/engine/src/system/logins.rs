@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use parking_lot::Mutex;
 
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::jetstream::{ConnectSettings, Connection, Jwt, KeyFile, Login, RequestError, absolute};
 use crate::survey::SystemConnection;
-use lifeboat_archive::offline::LoginSource;
+use lifeboat_archive::internal::offline::LoginSource;
 
 /// `nsc` keeps a file at `keys/creds/OPERATOR/ACCOUNT/USER.creds`.
 const MAX_DEPTH: usize = 5;
@@ -195,7 +196,6 @@ impl Logins {
     }
 
     /// Returns a connection for each of these accounts that has a working login, and why the other logins have failed.
-    #[doc(hidden)]
     pub async fn open_accounts(
         &self,
         system: &SystemConnection,
@@ -240,20 +240,17 @@ impl Logins {
         sessions
     }
 
-    fn open(&self) -> MutexGuard<'_, BTreeMap<String, Connection>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn connect_one(
         &self,
         system: &SystemConnection,
         mut users: Vec<&Candidate>,
     ) -> Result<(String, Session), (Option<String>, String)> {
-        users.sort_by_key(|one| (!self.open().contains_key(&one.label), one.rank));
+        users.sort_by_key(|one| (!self.open.lock().contains_key(&one.label), one.rank));
         let (mut reasons, mut chosen) = (Vec::new(), None::<(Access, _, _, _)>);
         for user in users.iter().take(MAX_ATTEMPTS) {
             let known = self
-                .open()
+                .open
+                .lock()
                 .remove(&user.label)
                 .filter(Connection::is_connected);
             let is_chosen = known.is_some() || users.len() == 1 || user.rank == Rank::Context;
@@ -278,7 +275,8 @@ impl Logins {
         let (access, label, id, mut session) =
             chosen.ok_or_else(|| (users[0].claimed.clone(), reasons.join("; ")))?;
         session.denied_login = (access == Access::Denied).then(|| label.clone());
-        self.open()
+        self.open
+            .lock()
             .insert(label.clone(), session.connection.clone());
         Ok((id, session))
     }
@@ -369,7 +367,7 @@ fn find_files(directory: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) -> 
         let path = entry.path();
         // Kubernetes keeps a second copy of a secret in hidden directories.
         if entry.file_name().as_encoded_bytes().starts_with(b".")
-            || lifeboat_archive::files::is_system_entry(&path)
+            || lifeboat_archive::internal::files::is_system_entry(&path)
         {
             continue;
         } else if path.is_dir() && depth > 0 {

@@ -3,9 +3,9 @@
 //! The system account lists the streams of all accounts, but can't read or create them. So each account needs a login.
 //!
 //! ```no_run
-//! use lifeboat_archive::offline::LoginSource;
-//! use lifeboat_engine::jetstream::read_context;
-//! use lifeboat_engine::system::{Logins, SystemConnection, SystemOptions, back_up_system};
+//! use lifeboat_archive::internal::offline::LoginSource;
+//! use lifeboat_engine::internal::jetstream::read_context;
+//! use lifeboat_engine::internal::system::{Logins, SystemConnection, SystemOptions, back_up_system};
 //!
 //! # async fn nightly() -> Result<(), Box<dyn std::error::Error>> {
 //! let system = SystemConnection::open(&read_context("sys")?, None).await?;
@@ -39,8 +39,6 @@ pub use jwts::JwtAction;
 pub use logins::Logins;
 pub use options::{SystemOptions, SystemRestoreOptions};
 pub use plan::{SystemPlan, plan_system};
-#[doc(hidden)]
 pub use progress::SystemProgress;
 pub use restore::{SystemRestoreSummary, restore_system};
-#[doc(hidden)]
 pub use roster::{Roster, RosterAccount};

@@ -1,7 +1,7 @@
 //! The options of backups and restores of systems.
 
-use crate::backup::{AccountRestoreOptions, BackupOptions, NewerMessages, RestoreOptions};
-use lifeboat_archive::model::{NameFilter, SystemFilter};
+use crate::backup::{AccountRestoreOptions, BackupOptions, RestoreOptions};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 
 /// How to back up a system.
 #[derive(Debug, Clone)]
@@ -13,6 +13,8 @@ pub struct SystemOptions {
     pub jobs: usize,
     /// How to back up each stream.
     pub stream: BackupOptions,
+    /// Whether the backup is complete without the JWTs that the resolver can't list.
+    pub accepts_unlisted_jwts: bool,
 }
 
 impl Default for SystemOptions {
@@ -21,6 +23,7 @@ impl Default for SystemOptions {
             filter: SystemFilter::default(),
             jobs: 4,
             stream: BackupOptions::default(),
+            accepts_unlisted_jwts: false,
         }
     }
 }
@@ -39,8 +42,6 @@ pub struct SystemRestoreOptions {
     pub only_jwts: bool,
     /// How to restore each stream. An existing one is skipped only if it has what its backup has.
     pub stream: RestoreOptions,
-    /// What happens to the newer messages of replaced streams.
-    pub newer_messages: NewerMessages,
 }
 
 impl Default for SystemRestoreOptions {
@@ -51,7 +52,6 @@ impl Default for SystemRestoreOptions {
             all_or_nothing: false,
             only_jwts: false,
             stream: RestoreOptions::default(),
-            newer_messages: NewerMessages::default(),
         }
     }
 }

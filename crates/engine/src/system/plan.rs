@@ -18,13 +18,13 @@ use super::roster::{member, take_survey};
 use super::survivors::{check_groups, check_replaced, check_skipped};
 use crate::backup::{
     AccountPlan, BackupError, BackupSpan, Result, describe_system_shortages, for_each_account,
-    plan_account_offline, plan_account_with,
+    plan_account, plan_account_offline,
 };
 use crate::survey::{Health, Survey, SystemConnection};
 
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::StreamRecord::{Failed, Saved};
-use lifeboat_archive::offline::{AccountEntry, AccountFiles, SystemFiles};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::offline::StreamRecord::{Failed, Saved};
+use lifeboat_archive::internal::offline::{AccountEntry, AccountFiles, SystemFiles};
 
 const NEW_KEY: &str = "if the account has a new name or key, use `lifeboat restore account`";
 const UNLOADED_JWT: &str = "a MEMORY or URL resolver accepts no JWT from a restore, so such a resolver needs the \
@@ -35,7 +35,6 @@ const NEEDS_RESTART: &str = "the servers still have its streams, and lacked only
 
 /// What a restore of a system would do. The keys are the names of accounts.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SystemPlan {
     /// What happens to the JWTs.
     pub jwts: BTreeMap<String, JwtAction>,
@@ -63,8 +62,8 @@ impl SystemPlan {
     /// Checks that the restore can start.
     ///
     /// # Errors
-    /// [`BackupError::AccountNotRestorable`] if the streams exceed the limits of the servers, if nothing can be restored, or
-    /// if `all_or_nothing` is set and something can't.
+    /// [`BackupError::AccountNotRestorable`] if the streams exceed the limits of the servers, if nothing can be restored, if
+    /// a harm is not allowed, or if `all_or_nothing` is set and something can't.
     pub fn check(&self, all_or_nothing: bool) -> Result<()> {
         let (mut reasons, accounts) = (self.exceeded_limits.clone(), self.accounts());
         let has_work = self.jwts.values().any(|one| one.pushes())
@@ -89,6 +88,10 @@ impl SystemPlan {
                         .map(|(name, error)| format!("{account}/{name}: {error}")),
                 );
             }
+        }
+        for (account, plan) in self.accounts() {
+            let harms = plan.refused_harms().into_iter();
+            reasons.extend(harms.map(|harm| format!("account {account}: {harm}")));
         }
         if let more @ 1.. = reasons.len().saturating_sub(MAX_REASONS) {
             reasons.splice(
@@ -169,7 +172,7 @@ impl SystemPlan {
             for_each_account(parts.iter().map(|part| target.plan(part, logins, options))).await;
         for (Part { id, entry, .. }, plan) in parts.into_iter().zip(plans) {
             let name = entry.name.clone();
-            match (plan, member(&sessions, (id, entry), &survey)) {
+            match (plan, member(&sessions, id, entry, &survey)) {
                 (Ok(plan), Some(connection)) => drop(self.planned.insert(
                     id.clone(),
                     PlannedAccount {
@@ -183,7 +186,7 @@ impl SystemPlan {
             }
         }
         let span = BackupSpan::of_system(&backup.record);
-        check_copies((&system, logins), (&survey, &span), &mut self.planned).await?;
+        check_copies(&system, logins, &survey, &span, &mut self.planned).await?;
         let streams = self.accounts().into_values().flat_map(AccountPlan::streams);
         let shortages = describe_system_shortages(streams, &survey.roll_call);
         self.exceeded_limits.extend(shortages);
@@ -269,7 +272,6 @@ impl Target<'_> {
         logins: &Logins,
         options: &SystemRestoreOptions,
     ) -> Result<AccountPlan> {
-        let newer_messages = options.newer_messages;
         let (id, options) = (part.id, options.of_account(part.names.clone()));
         let is_detached =
             self.health.streams.keys().any(|key| {
@@ -278,7 +280,7 @@ impl Target<'_> {
         if is_detached || self.health.unknown_accounts.contains(id) {
             return Err(refusal(NEEDS_RESTART));
         }
-        let Some(connection) = member(self.sessions, (id, part.entry), self.survey) else {
+        let Some(connection) = member(self.sessions, id, part.entry, self.survey) else {
             if part.lacks_jwt && logins.may_have(id) {
                 return plan_account_offline(&part.files.path, &options).await;
             }
@@ -290,8 +292,7 @@ impl Target<'_> {
                 .chain([String::from(NEW_KEY)]);
             return Err(refusal(Vec::from_iter(reasons).join("; ")));
         };
-        let mut plan =
-            plan_account_with(&connection, &part.files.path, &options, newer_messages).await?;
+        let mut plan = plan_account(&connection, &part.files.path, &options).await?;
         if !plan.exceeded_limits.is_empty() {
             return Err(refusal(plan.exceeded_limits.join("; ")));
         }
@@ -299,7 +300,7 @@ impl Target<'_> {
         check_groups(self.survey, id, &mut plan);
         check_skipped(&connection, &part.files, &mut plan).await?;
         plan_homes(&connection, part.entry, &self.survey.roll_call, &mut plan);
-        check_imports(self.system, (id, part.entry), &mut plan).await?;
+        check_imports(self.system, id, part.entry, &mut plan).await?;
         Ok(plan)
     }
 }
@@ -308,16 +309,7 @@ impl Target<'_> {
 ///
 /// # Errors
 /// When the servers do not respond or have no meta leader, or no selected stream is in the backup.
-pub async fn plan_system(
-    system: &SystemConnection,
-    logins: &Logins,
-    backup: &SystemFiles,
-    options: &SystemRestoreOptions,
-) -> Result<SystemPlan> {
-    plan_system_boxed(system, logins, backup, options).await
-}
-
-fn plan_system_boxed<'a>(
+pub fn plan_system<'a>(
     system: &'a SystemConnection,
     logins: &'a Logins,
     backup: &'a SystemFiles,

@@ -19,7 +19,8 @@ pub(super) struct PlannedAccount {
 
 /// Returns the logins of these accounts, also of those that the restore leaves out.
 pub(super) async fn connect(
-    (system, logins): (&SystemConnection, &Logins),
+    system: &SystemConnection,
+    logins: &Logins,
     accounts: &BTreeMap<String, PlannedAccount>,
     mut ids: BTreeSet<String>,
 ) -> BTreeMap<String, Connection> {

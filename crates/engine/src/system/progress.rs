@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::backup::{AccountProgress, BackupError, BackupSummary, Progress, RestoreSummary};
 
 /// The progress of one account of a system.
-#[doc(hidden)]
 pub struct SystemProgress<'a> {
     pub account: &'a str,
     pub all: &'a dyn AccountProgress,

@@ -17,11 +17,11 @@ use crate::backup::{
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::SystemConnection;
-use lifeboat_archive::model::{NameFilter, group_by_upstreams};
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::model::{NameFilter, group_by_upstreams};
 
 /// The result of a system's restore. The keys are the names of accounts.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct SystemRestoreSummary {
     /// What happened to the JWTs.
     pub jwts: BTreeMap<String, JwtAction>,
@@ -29,10 +29,24 @@ pub struct SystemRestoreSummary {
     pub accounts: BTreeMap<String, AccountRestoreSummary>,
     /// The accounts that could not be restored.
     pub not_restorable: BTreeMap<String, BackupError>,
-    /// Additional information, in sentences.
-    pub notes: Vec<String>,
+
     /// How long the restore took.
     pub elapsed: Duration,
+}
+
+impl SystemRestoreSummary {
+    /// Returns the information about whole accounts, in sentences.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (name, account) in &self.accounts {
+            let findings = account
+                .findings
+                .clone()
+                .prefixed(&format!("account {name}"));
+            notes.extend(findings.texts(Kind::Information));
+        }
+        notes
+    }
 }
 
 /// Executes a plan from [`plan_system`](super::plan_system) that has passed [`SystemPlan::check`]. When `stop` is ready, the
@@ -133,7 +147,7 @@ async fn restore_streams(
     let mut summary = restored?;
     for limit in missing_limits {
         let account = summary.accounts.entry(limit.account).or_default();
-        account.add_missing(&limit.stream, limit.description);
+        account.add_missing_limit(&limit.stream, limit.description);
     }
     Ok(summary)
 }
@@ -184,15 +198,9 @@ async fn restore_batches(
         total.elapsed += restored.elapsed;
     }
     for account in plan.planned.into_values() {
-        summary.notes.extend(
-            account
-                .plan
-                .notes
-                .iter()
-                .map(|note| format!("account {}: {note}", account.name)),
-        );
         let total = summary.accounts.entry(account.name).or_default();
-        (total.not_restorable, total.missing) = (account.plan.not_restorable, account.plan.missing);
+        total.not_restorable = account.plan.not_restorable;
+        total.findings = account.plan.findings;
     }
     summary.not_restorable = plan.not_restorable;
     Ok(summary)

@@ -15,9 +15,9 @@ use crate::jetstream::{Connection, Exporter, Jwt, Membership, RequestError};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
 };
-use lifeboat_archive::compat::remarks::AccountMention;
-use lifeboat_archive::model::{NameFilter, count};
-use lifeboat_archive::offline::{AccountEntry, SystemRecord};
+use lifeboat_archive::internal::compat::remarks::{AccountMention, UNLISTED_JWTS};
+use lifeboat_archive::internal::model::{NameFilter, count};
+use lifeboat_archive::internal::offline::{AccountEntry, SystemRecord};
 
 /// The time for listing the streams of all accounts.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -26,7 +26,6 @@ pub(super) const HEALTH_WITHIN: Duration = Duration::from_secs(30);
 
 /// The accounts of a system before their backup.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Roster {
     /// The record, without directories.
     pub record: SystemRecord,
@@ -36,7 +35,6 @@ pub struct Roster {
 
 /// An account with a login.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct RosterAccount {
     pub id: String,
     pub name: String,
@@ -91,7 +89,8 @@ pub(super) async fn take_survey(system: &SystemConnection) -> Result<Survey> {
 /// Returns the connection of an account, which also leads to the accounts of its upstreams.
 pub(super) fn member(
     sessions: &Sessions,
-    (id, entry): (&str, &AccountEntry),
+    id: &str,
+    entry: &AccountEntry,
     survey: &Survey,
 ) -> Option<Connection> {
     let connection = |id: &str| {
@@ -139,7 +138,7 @@ impl Roster {
         let health = Health::check(connection, &system.roll_call, HEALTH_WITHIN).await;
         let survey = take_survey(system).await?;
         let mut record = begin_record(began_at, &survey, &health, logins);
-        let mut jwts = read_jwts(system, &survey, &mut record.missing).await;
+        let mut jwts = read_jwts(system, &survey, options, &mut record.missing).await;
         let unloaded = health.accounts().map(|id| (id.clone(), id.clone()));
         let signed = jwts.iter().map(|(id, jwt)| (id.clone(), jwt.name.clone()));
         let names = unique_names(unloaded.chain(survey.accounts.clone()).chain(signed));
@@ -171,10 +170,10 @@ impl Roster {
             let denial = sessions.describe_denial(&id, &entry.name);
             roster.record.notes.extend(denial);
             entry.imports.extend(imports.streams_of(&id));
-            let all = known_streams((&id, &NameFilter::default()), &survey, &health);
+            let all = known_streams(&id, &NameFilter::default(), &survey, &health);
             entry.has_other_streams = all.iter().any(|name| !streams.matches(name));
             entry.clusters = find_homes(&survey, &id, &streams);
-            if let Some(connection) = member(&sessions, (&id, &entry), &survey) {
+            if let Some(connection) = member(&sessions, &id, &entry, &survey) {
                 let options = AccountOptions {
                     names: streams,
                     jobs: options.jobs,
@@ -188,10 +187,9 @@ impl Roster {
                     options,
                     suspects: Suspects::of(&id, &survey, &health),
                 });
-            } else if let Some(lack) =
-                describe_unsaved((&id, &streams), &survey, &health, &sessions)
+            } else if let Some(lack) = describe_unsaved(&id, &streams, &survey, &health, &sessions)
             {
-                entry.streams = known_streams((&id, &streams), &survey, &health);
+                entry.streams = known_streams(&id, &streams, &survey, &health);
                 roster
                     .record
                     .missing
@@ -250,7 +248,7 @@ fn begin_record(
     logins: &Logins,
 ) -> SystemRecord {
     let mut record = SystemRecord::default();
-    (record.began_at, record.lifeboat) = (began_at, lifeboat_archive::release::version());
+    (record.began_at, record.lifeboat) = (began_at, lifeboat_archive::internal::release::version());
     record.origin = survey.roll_call.origin();
     record.notes.extend(
         survey
@@ -267,7 +265,8 @@ fn begin_record(
 
 /// Returns the selected streams of an account that servers have, also those that they have not started.
 fn known_streams(
-    (id, names): (&String, &NameFilter),
+    id: &str,
+    names: &NameFilter,
     survey: &Survey,
     health: &Health,
 ) -> BTreeSet<String> {
@@ -280,7 +279,8 @@ fn known_streams(
 
 /// Describes an account without a connection, unless it is known to have no selected stream.
 fn describe_unsaved(
-    (id, names): (&String, &NameFilter),
+    id: &String,
+    names: &NameFilter,
     survey: &Survey,
     health: &Health,
     sessions: &Sessions,
@@ -290,7 +290,7 @@ fn describe_unsaved(
             "has streams, but the servers lack its JWT or its configuration, or that has no JetStream; run `lifeboat triage`",
         ));
     }
-    let content = match known_streams((id, names), survey, health).len() {
+    let content = match known_streams(id, names, survey, health).len() {
         // Every server loads an account that has a stream anywhere in the cluster.
         0 if !survey.accounts.contains_key(id) => return None,
         0 => format!(
@@ -308,6 +308,7 @@ fn describe_unsaved(
 async fn read_jwts(
     system: &SystemConnection,
     survey: &Survey,
+    options: &SystemOptions,
     missing: &mut Vec<String>,
 ) -> BTreeMap<String, Jwt> {
     let mut jwts = BTreeMap::new();
@@ -317,6 +318,11 @@ async fn read_jwts(
     let Ok(Some(resolver)) = resolver else {
         return jwts;
     };
+    if !resolver.can_store() && !options.accepts_unlisted_jwts {
+        missing.push(format!(
+        "{UNLISTED_JWTS}, so only the JWTs of loaded accounts were saved; if you keep all JWTs elsewhere, back up with --allow unlisted-jwts"
+    ));
+    }
     let ids = BTreeSet::from_iter(
         resolver
             .accounts

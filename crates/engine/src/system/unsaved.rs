@@ -10,7 +10,7 @@ use super::roster::{HEALTH_WITHIN, Roster, RosterAccount, take_survey};
 use crate::audit::{Difference, compare_replicas};
 use crate::copies::StreamKey;
 use crate::survey::{Health, LASTING, SeenStream, SystemConnection};
-use lifeboat_archive::offline::AccountRecord;
+use lifeboat_archive::internal::offline::AccountRecord;
 
 type Saved<'a> = (&'a RosterAccount, &'a AccountRecord);
 

@@ -10,8 +10,8 @@ use super::situation::Situation;
 use crate::audit::Obstacle;
 use crate::copies::UpstreamName;
 use crate::survey::SeenStream;
-use lifeboat_archive::model::config::Storage;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_archive::internal::model::count;
 
 pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     let meta = if situation.lacks_meta_quorum() {
@@ -170,7 +170,7 @@ pub(super) fn summarize(outage: &Outage) -> Option<String> {
 
 fn summarize_streams(outage: &Outage) -> Option<String> {
     use Basis::{Fact, Suspicion};
-    let table: [(&[Need], &str); 4] = [
+    let table: [(&[Need], &str); 5] = [
         (
             &[Need::Restore(Fact), Need::Salvage(Fact), Need::Backup],
             "the messages are gone from",
@@ -188,6 +188,7 @@ fn summarize_streams(outage: &Outage) -> Option<String> {
             &[Need::Positions],
             "consumers are gone or have started again in",
         ),
+        (&[Need::Room], "there is no room in"),
         (
             &[Need::Restart, Need::Time, Need::NewReplica, Need::Attention],
             "something may be wrong with",

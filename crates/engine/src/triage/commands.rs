@@ -14,11 +14,14 @@ use super::variables::{conflicting_variables, has_user};
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
 use crate::jetstream::{absolute, option_words};
-use lifeboat_archive::files::is_repository;
-use lifeboat_archive::offline::LoginSource;
+use lifeboat_archive::internal::files::is_repository;
+use lifeboat_archive::internal::offline::LoginSource;
 
 /// A restore in place loses no message of the stream that it replaces.
 pub(super) const REPLACE: [&str; 3] = ["--if-exists", "replace", "--keep-newer"];
+
+/// A later plan repairs the mirrors and sources that a restore leaves ahead of their upstream.
+pub(super) const ALLOW_HARMED_COPIES: [&str; 2] = ["--allow", "harmed-copies"];
 
 /// Passes the password of `--sys-user` on to `nats`. The shell reports a variable that is not set.
 const SYSTEM_PASSWORD: &str = r#"NATS_PASSWORD="${LIFEBOAT_SYS_PASSWORD:?}" "#;
@@ -72,6 +75,13 @@ impl<'a> Commands<'a> {
             .backups
             .iter()
             .flat_map(|all| all.systems.iter().rev())
+    }
+
+    /// Whether a running stream can be a mirror or source of this one. The imports of an account can be unknown.
+    pub(super) fn has_copy(self, key: &StreamKey) -> bool {
+        let copies = self.situation.observed.last.streams.keys();
+        let mut upstreams = copies.flat_map(|copy| self.situation.links().names(copy));
+        upstreams.any(|upstream| upstream.name == key.name)
     }
 
     pub(super) fn system_of(self, backup: &Path) -> Option<&'a SavedSystem> {
@@ -201,7 +211,8 @@ impl<'a> Commands<'a> {
     /// Restores these streams, or everything if the servers have nothing.
     pub(super) fn restore_streams(
         self,
-        (saved, at): (&SavedSystem, &str),
+        saved: &SavedSystem,
+        at: &str,
         streams: &[&StreamKey],
         is_everything: bool,
     ) -> Invocation {
@@ -222,6 +233,9 @@ impl<'a> Commands<'a> {
         }
         if !is_everything {
             words.extend(REPLACE.map(str::to_owned));
+        }
+        if streams.iter().any(|key| self.has_copy(key)) {
+            words.extend(ALLOW_HARMED_COPIES.map(str::to_owned));
         }
         // The machine that made the backup can have had other logins.
         let given = self.options.logins.sources();

@@ -4,8 +4,8 @@
 //! through a login or a backup. Only a login finds a stream that was rolled back or purged and has grown again.
 //!
 //! Earlier backups are compared too, because a backup after a loss would hide the loss. In a repository, these are the
-//! points before open incidents, but only before a stream's last three `reduced` incidents. Rollbacks are searched in
-//! the last seven backups. Archives are read for two seconds; after that, their manifests are trusted.
+//! points before open incidents, but only before a stream's last three `reduced` incidents. Keys are compared with
+//! the last eight backups. Archives are read for two seconds. Older incidents and unread archives are gaps.
 //!
 //! # Buckets
 //!
@@ -35,15 +35,38 @@ use super::finding::list;
 use super::options::TriageOptions;
 use super::situation::{AccountLogins, Situation};
 use crate::audit::{
-    Absence, AbsenceKind, Facts, LoginLosses, REGROWN, SystemBackups, compare_with_backups,
-    facts_of,
+    Absence, AbsenceKind, Facts, LoginLosses, REGROWN, SystemBackups, SystemView, Unchecked,
+    compare_with_backups, facts_of, find_login_gap,
 };
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
-use lifeboat_archive::model::NameFilter;
+use lifeboat_archive::internal::model::NameFilter;
 
 impl Situation {
+    /// Records what an account has lost, except what the user accepts.
+    fn add_absences(
+        &mut self,
+        id: &str,
+        absences: Vec<Absence>,
+        backups: &SystemBackups,
+        options: &TriageOptions,
+    ) {
+        let name = self.names.get(id).map_or(id, String::as_str).to_owned();
+        for absence in absences {
+            let path = format!("{name}/{}", absence.stream);
+            let is_dismissed = absence.is_dismissed(Some(&name), &options.dismissed)
+                && !is_lost_again(&absence, id, backups);
+            if is_dismissed || options.allows(absence.kind.topic(), &path) {
+                self.open_checks
+                    .skip_check(format!("{path} is accepted: {}", absence.summary()));
+            } else {
+                let key = StreamKey::new(id, &absence.stream);
+                self.absences.entry(key).or_default().push(absence);
+            }
+        }
+    }
+
     /// Logins read messages until the deadline.
     pub(super) async fn compare_with_backups(
         &mut self,
@@ -54,68 +77,70 @@ impl Situation {
     ) {
         let Some(backups) = &options.backups else {
             let forks = self.compare_copies(logins, None, deadline).await;
-            return self.add_forks(forks);
+            return self.add_forks(forks, None);
         };
         let (mut unread, mut late) = (Vec::new(), Vec::new());
         let (mut by_logins, forks, misfits) = tokio::join!(
             self.compare_through_logins(logins, backups, deadline),
             self.compare_copies(logins, Some(backups), deadline),
-            self.compare_saved_copies(logins, (backups, options), deadline)
+            self.compare_saved_copies(logins, backups, options, deadline)
         );
         self.misfits = misfits;
-        self.add_forks(forks);
+        self.add_forks(forks, Some(backups));
         if !self.forks.is_empty() {
             // These copies can need a restore too.
-            self.misfits = (self.compare_saved_copies(logins, (backups, options), deadline)).await;
+            self.misfits = (self.compare_saved_copies(logins, backups, options, deadline)).await;
         }
-        for (id, name) in &self.names {
+        let names = self.names.clone();
+        for (id, name) in &names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());
-            let mut absences = compare_with_backups(
-                (system, &self.observed.last),
-                (id, name, &all),
-                backups,
-                by_logins.contains_key(id),
-                &mut facts,
-            )
-            .await;
+            let view = SystemView {
+                survey: &self.observed.last,
+                id,
+                name,
+                max_payload: system.max_payload() as u64,
+                is_read_by_login: by_logins.contains_key(id),
+            };
+            let mut absences = compare_with_backups(view, &all, backups, &mut facts).await;
             if let Some(read) = by_logins.remove(id) {
                 late.extend(read.is_none().then_some(name));
-                for mut one in read.unwrap_or_default().add_to(&mut absences) {
-                    one.what = format!("account {name}: {}", one.what);
-                    self.open_checks.0.push(one);
+                for check in read.unwrap_or_default().add_to(&mut absences) {
+                    for bucket in check.streams.iter().filter(|_| check.lacks_keys()) {
+                        let key = StreamKey::new(id, bucket);
+                        self.note_sample(&key, &key, backups);
+                    }
+                    self.open_checks.0.push(check.in_account(name));
                 }
-            } else if !facts.streams.is_empty() && backups.accounts.contains_key(id) {
-                unread.push(name);
-            }
-            for one in absences {
-                if one.is_dismissed(Some(name), &options.dismissed)
-                    && !is_lost_again(&one, id, backups)
-                {
-                    self.open_checks.skip_check(format!(
-                        "{name}/{} is accepted: {}",
-                        one.stream,
-                        one.summary()
-                    ));
-                } else {
-                    self.absences
-                        .entry(StreamKey::new(id, &one.stream))
-                        .or_default()
-                        .push(one);
+            } else if let Some(saved) = backups
+                .accounts
+                .get(id)
+                .filter(|_| !facts.streams.is_empty())
+            {
+                let streams = self.observed.last.streams_of(id);
+                let gap = find_login_gap(name, streams, &saved.found, &self.starts_ns);
+                match gap.filter(|_| !logins.contains_key(id)) {
+                    Some(gap) => self.open_checks.0.push(gap),
+                    None => unread.push(name),
                 }
             }
+            self.add_absences(id, absences, backups, options);
             self.open_checks.0.extend(facts.unchecked);
         }
         if !unread.is_empty() {
-            self.open_checks.skip_check(format!(
+            let what = format!(
                 "whether streams of {} {REGROWN}; that needs a login, and a meta leader",
                 list(unread)
-            ));
+            );
+            self.open_checks.0.push(Unchecked::skipped(what).routine());
         }
         if !late.is_empty() {
-            self.open_checks.check_unanswered(format!(
+            let what = format!(
                 "whether streams of {} {REGROWN}, because their messages were not read in time; raise --time-limit",
                 list(late)
-            ));
+            );
+            self.open_checks
+                .0
+                .push(Unchecked::unanswered(what).routine());
         }
     }
 

@@ -30,8 +30,8 @@ use crate::audit::Difference;
 use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, placeholder_of, withdrawn_subjects};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, Quorum, SeenStream};
-use lifeboat_archive::model::config::Storage;
-use lifeboat_archive::model::{NameFilter, PLACEHOLDER_PREFIX, count};
+use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
     let mut keys = BTreeSet::from_iter(
@@ -142,6 +142,7 @@ impl Stream<'_> {
             .or_else(|| self.judge_unstarted_replica(seen))
             .or_else(|| self.judge_progress(seen))
             .or_else(|| self.find_doubt(seen))
+            .or_else(|| self.judge_fullness(seen))
             .unwrap_or_else(|| {
                 Finding::new(
                     Healthy,

@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::task::Invocation;
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct Evidence {
     pub account_id: String,
     /// Whether a responding server has the stream.
     pub(super) exists: bool,
     pub(super) is_mirror: bool,
+    pub(super) has_copy: bool,
     /// The `ACCOUNT/STREAM` of its upstream, if it is a mirror with messages that the upstream has lost.
     pub(super) parted_upstream: Option<String>,
     /// The backup that shows what it lacks, or can show that after a salvage.
@@ -22,7 +22,6 @@ pub struct Evidence {
 }
 
 /// The backup of one stream.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupPlace {
     /// Its directory, or the repository of its account.

@@ -138,11 +138,5 @@ impl Finding {
 }
 
 pub(super) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
-    const SHOWN: usize = 10;
-    let mut names = names.into_iter().map(String::as_str);
-    let text = Vec::from_iter(names.by_ref().take(SHOWN)).join(", ");
-    match names.count() {
-        0 => text,
-        more => format!("{text} and {more} more"),
-    }
+    lifeboat_archive::internal::model::list_first(10, names)
 }

@@ -57,7 +57,7 @@ impl Situation {
             links.filter(|(_, (_, upstream))| self.observed.last.streams.contains_key(upstream));
         let links = links.filter(|(copy, _)| !self.is_set_back(copy));
         let links = for_each_account(links.map(|(copy, (name, upstream))| async move {
-            let link = self.compare_anchors(logins, copy, (name, &upstream), backups, deadline);
+            let link = self.compare_anchors(logins, copy, name, &upstream, backups, deadline);
             let link = timeout_at(deadline, link).await;
             (copy, upstream, link.unwrap_or(Err(Unread::Late)))
         }));
@@ -78,13 +78,18 @@ impl Situation {
         .await
     }
 
-    pub(super) fn add_forks(&mut self, forks: Vec<Compared>) {
+    pub(super) fn add_forks(&mut self, forks: Vec<Compared>, backups: Option<&SystemBackups>) {
         let [mut unread, mut sampled, mut late] = [const { BTreeSet::new() }; 3];
         for (copy, upstream, compared) in forks {
             match compared {
                 Ok(Comparison::Parted(fork)) => self.forks.extend([(copy, (upstream, fork))]),
                 Ok(Comparison::NoDifference) => {}
-                Ok(_) => sampled.extend([self.label(&copy)]),
+                Ok(comparison) => {
+                    sampled.insert(self.label(&copy));
+                    if let Some(backups) = backups.filter(|_| comparison == Comparison::Sampled) {
+                        self.note_sample(&copy, &upstream, backups);
+                    }
+                }
                 Err(Unread::NotPossible) => unread.extend([self.label(&copy)]),
                 Err(Unread::Late) => late.extend([self.label(&copy)]),
             }
@@ -126,7 +131,8 @@ impl Situation {
         &self,
         logins: &AccountLogins,
         copy: &StreamKey,
-        (name, upstream): (UpstreamName<'_>, &StreamKey),
+        name: UpstreamName<'_>,
+        upstream: &StreamKey,
         backups: Option<&SystemBackups>,
         deadline: Instant,
     ) -> Result<ForkSearch<'_>, Unread> {
@@ -136,8 +142,8 @@ impl Situation {
         let starts_ns = nodes.filter_map(|node| self.starts_ns.get(node).copied());
         let sequences = (backups.into_iter().flat_map(|all| all.recent(upstream)))
             .map(|(backup, _)| backup.last_sequence.saturating_add(1));
-        let anchors = (sequences.collect(), starts_ns.collect());
-        Ok(ForkSearch::open([own, other], name, anchors).await?)
+        let (sequences, starts_ns) = (sequences.collect(), starts_ns.collect());
+        Ok(ForkSearch::open([own, other], name, sequences, starts_ns).await?)
     }
 
     async fn readable(

@@ -9,10 +9,10 @@ use super::outage::{Basis, Need};
 use super::result::Case::{NeedsSalvage, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
-use crate::audit::{Absence, AbsenceKind, Backup, Severity};
+use crate::audit::{Absence, AbsenceKind, Backup};
 use crate::links::Link;
 use crate::survey::SeenStream;
-use lifeboat_archive::model::{count, parse_time_ns};
+use lifeboat_archive::internal::model::{count, parse_time_ns};
 
 const UNSAVED: &str =
     "no usable backup was found; only its disk, or a damaged backup, has its messages";
@@ -97,9 +97,9 @@ impl Stream<'_> {
 
     /// Finds a stream that has lost what its backup has.
     pub(super) fn judge_history(self, seen: &SeenStream) -> Option<Finding> {
-        let loss = self.absences().find(|one| {
-            one.kind == AbsenceKind::MessagesGone && one.severity == Severity::Critical
-        })?;
+        let loss = self
+            .absences()
+            .find(|absence| absence.kind == AbsenceKind::MessagesGone && absence.is_major())?;
         if seen.info.mirror.is_some()
             && self
                 .situation

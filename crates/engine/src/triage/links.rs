@@ -14,10 +14,10 @@ use crate::links::{
     Comparison, Fork, Lead, Link, Stall, Verdict, describe_reset, describe_surplus,
     is_set_back_by_server, recreation_warning, restart_source,
 };
-use lifeboat_archive::model::RetentionPolicy;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::is_mirror;
 
 /// The verdict on the link of a copy to one upstream.
 struct JudgedLink<'a> {
@@ -30,7 +30,8 @@ struct JudgedLink<'a> {
 /// Returns an upstream of a stream in an account. The imports are read only for the copies that exist, and the backups of the
 /// system have the others.
 pub(super) fn resolve_saved(
-    (situation, options): (&Situation, &TriageOptions),
+    situation: &Situation,
+    options: &TriageOptions,
     account: &str,
     name: UpstreamName<'_>,
 ) -> Option<StreamKey> {
@@ -232,7 +233,7 @@ impl<'a> Stream<'a> {
         let own = findings.get(self.key).filter(|own| own.backup.is_some())?;
         let config = own.config(self.situation, self.key)?;
         let bases = UpstreamName::all_of(config).filter_map(|name| {
-            let upstream = resolve_saved((self.situation, self.options), &self.key.account, name)?;
+            let upstream = resolve_saved(self.situation, self.options, &self.key.account, name)?;
             if let Need::Restore(basis) | Need::Salvage(basis) = findings.get(&upstream)?.need {
                 return Some(basis);
             }
@@ -248,7 +249,7 @@ impl<'a> Stream<'a> {
         let (situation, own) = (self.situation, &findings[self.key]);
         let (backup, config) = own.backup.as_ref().zip(own.config(situation, self.key))?;
         let mut changed = UpstreamName::all_of(config).find_map(|name| {
-            let key = resolve_saved((situation, self.options), &self.key.account, name)?;
+            let key = resolve_saved(situation, self.options, &self.key.account, name)?;
             let (upstream, label) = (findings.get(&key)?, situation.label(&key));
             let end = upstream.end(situation, &key);
             let lead = end.and_then(|end| Link::between(backup.last_sequence, end).judge().lead());
@@ -291,7 +292,7 @@ impl<'a> Stream<'a> {
             let restored = findings.get(key).filter(|one| one.backup.is_some())?;
             let name =
                 UpstreamName::of(StreamConfig::of(restored.config(situation, key)?).mirror()?)?;
-            resolve_saved((situation, self.options), &key.account, name)
+            resolve_saved(situation, self.options, &key.account, name)
         };
         let chain = std::iter::successors(Some(key.clone()), upstream_of).take(findings.len());
         let ends = chain.map_while(|one| findings.get(&one)?.end(situation, &one));

@@ -14,6 +14,7 @@ pub(super) enum Measure {
     Restart(String),
     MakeRoom(String),
     RaiseAccountLimits,
+    RaiseStreamLimits(Vec<StreamKey>),
     RepairAccounts,
     /// Push the JWTs that only a backup has, or has in a newer version.
     UpdateJwts,

@@ -18,6 +18,8 @@ mod draft;
 mod evidence;
 mod finding;
 mod forks;
+mod fullness;
+mod gaps;
 mod history;
 mod links;
 mod measure;
@@ -32,7 +34,6 @@ mod plan_tests;
 mod problem;
 #[cfg(test)]
 mod recordings;
-#[doc(hidden)]
 pub mod recovery;
 mod restores;
 mod result;
@@ -49,13 +50,8 @@ mod unstarted;
 mod variables;
 mod wording;
 
-#[doc(hidden)]
 pub use evidence::{BackupPlace, Evidence};
 pub use options::TriageOptions;
-pub use result::{
-    Action, Answer, AnswerKind, BackupChoice, Case, Condition, NodeState, Step, StreamTriage,
-    Triage, Verdict,
-};
+pub use result::{Action, Answer, Case, Condition, NodeState, Step, StreamTriage, Triage, Verdict};
 pub use run::triage;
-#[doc(hidden)]
 pub use task::{Invocation, MetaRequest, Task};

@@ -4,19 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
-use futures_util::future::join_all;
-
-use serde_json::json;
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use super::finding::list;
+use super::fullness::find_lasting_limit;
 use super::options::TriageOptions;
 use super::result::NodeState;
 use super::situation::{
     AccountLogins, Situation, SourceProgress, find_differences, lacks_meta_quorum,
 };
-use crate::audit::{Severity, SystemBackups, account_names, find_obstacles};
+use crate::audit::{
+    Obstacle, Severity, SystemBackups, TierCheck, account_names, find_obstacles, read_settings,
+    starts_of,
+};
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, StreamInfo};
@@ -25,7 +26,7 @@ use crate::survey::{
     Health, Observation, Observer, Pace, Resolver, SeenStream, Survey, SystemConnection,
     UNLISTED_JWTS, is_same_node,
 };
-use lifeboat_archive::model::{did_you_mean, parse_time_ns};
+use lifeboat_archive::internal::model::did_you_mean;
 
 /// The least time of a single request, and of the requests after the last survey. Both grow with the time limit.
 const REQUEST_WITHIN: Duration = Duration::from_millis(2500);
@@ -92,7 +93,11 @@ impl Situation {
         own.find_empty_servers(connection, end_within).boxed().await;
         own.observed.last.roll_call.name_members(&options.lost);
         own.judge_nodes(system, &options.lost)?;
-        own.note_obstacles();
+        let tiers = TierCheck::read(&own.observed.last, &logins, end_within)
+            .boxed()
+            .await;
+        own.open_checks.0.extend(tiers.unchecked);
+        own.note_obstacles(tiers.obstacles);
         let within = options
             .within
             .saturating_sub(began.elapsed())
@@ -128,36 +133,28 @@ impl Situation {
         within: Duration,
     ) -> AccountLogins {
         let first = &observation.first;
-        let (connection, call, body) = (&system.connection, &first.roll_call, json!({}));
-        let settings = Vec::from_iter(
-            call.servers
-                .values()
-                .map(|one| connection.ask_server(&one.id, "VARZ", &body, within)),
-        );
+        let (connection, call) = (&system.connection, &first.roll_call);
         let accounts = account_names(first, &Health::default(), options.backups.as_ref());
         let accounts = accounts.into_keys().collect();
         let (mut found, mut resolved) = (Self::default(), Self::default());
         let mut logins = AccountLogins::new();
-        let listing = found.ask_accounts((system, options), first, &accounts, &mut logins);
+        let listing = found.ask_accounts(system, options, first, &accounts, &mut logins);
         let saved = options
             .backups
             .iter()
             .flat_map(SystemBackups::jwt_times)
             .collect();
         let (settings, jwts, _listed, health) = tokio::join!(
-            join_all(settings),
+            read_settings(connection, call, within),
             timeout(
                 within,
-                resolved.read_jwts(system, (&accounts, &saved), within)
+                resolved.read_jwts(system, &accounts, &saved, within)
             ),
             timeout(within, listing),
             Health::check(connection, call, within),
         );
-        for (node, settings) in call.servers.keys().zip(settings) {
-            let Ok(settings) = settings else { continue };
-            let start_ns = settings["start"].as_str().and_then(parse_time_ns);
-            self.starts_ns
-                .extend(start_ns.map(|time| (node.clone(), time)));
+        self.starts_ns = starts_of(&settings);
+        for settings in settings.values() {
             let gateways = settings["gateway"]["gateways"]
                 .as_array()
                 .into_iter()
@@ -187,7 +184,8 @@ impl Situation {
     async fn read_jwts(
         &mut self,
         system: &SystemConnection,
-        (accounts, saved): (&BTreeSet<String>, &BTreeMap<String, u64>),
+        accounts: &BTreeSet<String>,
+        saved: &BTreeMap<String, u64>,
         within: Duration,
     ) -> crate::jetstream::Result<()> {
         match Resolver::open(system, within).await? {
@@ -205,7 +203,8 @@ impl Situation {
     /// What it has found stays if it is cancelled.
     async fn ask_accounts(
         &mut self,
-        (system, options): (&SystemConnection, &TriageOptions),
+        system: &SystemConnection,
+        options: &TriageOptions,
         first: &Survey,
         accounts: &BTreeSet<String>,
         logins: &mut AccountLogins,
@@ -257,8 +256,9 @@ impl Situation {
         }
     }
 
-    fn note_obstacles(&mut self) {
-        for obstacle in find_obstacles(&self.observed.last, &self.observed.health) {
+    fn note_obstacles(&mut self, of_tiers: Vec<Obstacle>) {
+        let obstacles = find_obstacles(&self.observed.last, &self.observed.health);
+        for obstacle in obstacles.into_iter().chain(of_tiers) {
             if obstacle.severity() == Severity::Critical {
                 self.obstacles.push(obstacle);
             } else {
@@ -338,6 +338,7 @@ fn is_settled(observed: &Observation) -> bool {
         (is_led || now.quorum(call).survives.is_none())
             && find_differences(observed, key, now).is_empty()
             && !links.has_stopped(key)
+            && find_lasting_limit(observed, key).is_none()
             && links.waiting_consumer(key).is_none()
     };
 

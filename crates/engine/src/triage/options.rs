@@ -7,6 +7,7 @@ use glob::Pattern;
 use crate::audit::{Backup, SystemBackups, is_account_dismissed};
 use crate::copies::StreamKey;
 use crate::system::Logins;
+use lifeboat_archive::internal::model::finding::{Allowances, Finding, Topic};
 
 /// What the user knows.
 #[derive(Debug, Clone)]
@@ -20,6 +21,8 @@ pub struct TriageOptions {
     pub logins: Logins,
     /// The streams and consumers that were deleted, purged or left empty on purpose.
     pub dismissed: Vec<Pattern>,
+    /// The findings and gaps that the user accepts.
+    pub allowances: Allowances,
     /// The options with which the commands of the steps reach the system account, such as `--sys-context` and `sys`.
     pub system_words: Vec<String>,
     /// The options that name the backups in those commands, such as `--backups` and `nightly`.
@@ -38,6 +41,12 @@ impl TriageOptions {
         is_account_dismissed(name, &self.dismissed)
     }
 
+    /// Whether the user accepts a topic for a stream, such as `shop/ORDERS`.
+    pub(super) fn allows(&self, topic: Topic, label: &str) -> bool {
+        self.allowances
+            .covers(&Finding::new(topic, "").of_stream(label))
+    }
+
     /// Returns the value of `--at` that a backup needs.
     pub(super) fn moment_of(&self, key: &StreamKey, backup: &Backup) -> Option<&str> {
         let moments = &self.backups.as_ref()?.accounts.get(&key.account)?.moments;
@@ -54,6 +63,7 @@ impl Default for TriageOptions {
             backups: None,
             logins: Logins::default(),
             dismissed: Vec::new(),
+            allowances: Allowances::default(),
             system_words: Vec::new(),
             backup_words: Vec::new(),
             triage_words: Vec::new(),

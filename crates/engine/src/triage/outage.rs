@@ -69,6 +69,8 @@ pub(super) enum Need {
     Positions,
     /// A server can't start its replica, and the others are sound.
     NewReplica,
+    /// It has reached a limit of its own, and rejects messages.
+    Room,
     /// Its line says what is odd.
     Attention,
 }

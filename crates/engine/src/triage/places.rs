@@ -28,6 +28,7 @@ impl Commands<'_> {
             account_id: key.account.clone(),
             exists: seen.is_some(),
             is_mirror: seen.is_some_and(|seen| seen.info.mirror.is_some()),
+            has_copy: self.has_copy(key),
             parted_upstream: (stream.parted_upstream()).map(|key| self.situation.label(&key)),
             backup: backup.map(|backup| self.place_of(key, backup, self.moment_of(key, backup))),
             login: has_login.then(|| self.in_account(&key.account, Invocation::new(&[], &[]))),

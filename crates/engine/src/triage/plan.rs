@@ -110,6 +110,8 @@ impl Plan<'_> {
         self.add_servers();
         self.measures.push(Measure::UpdateJwts);
         self.restore(Basis::Fact);
+        let full = self.outage.streams_needing(&[Need::Room]);
+        self.for_streams(Measure::RaiseStreamLimits, full);
         self.ask_about_suspicions();
         // A restart would empty a stream that was just restored into memory, so it waits for the next plan.
         if self

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::commands::REPLACE;
+use super::commands::{ALLOW_HARMED_COPIES, REPLACE};
 use super::draft::Draft;
 use super::finding::list;
 use super::links::resolve_saved;
@@ -13,8 +13,8 @@ use crate::audit::{Backup, SavedSystem};
 use crate::backup::MESSAGE_ARCHIVES_SINCE;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::option_words;
-use lifeboat_archive::model::group_by_upstreams;
-use lifeboat_archive::offline::is_mirror;
+use lifeboat_archive::internal::model::group_by_upstreams;
+use lifeboat_archive::internal::offline::is_mirror;
 
 const RESTORE: [&str; 2] = [
     "Restore",
@@ -84,7 +84,7 @@ impl Draft<'_> {
             }
             step.text.extend(self.describe_lacking_logins(&keys));
             step.text.extend(self.describe_read_only_logins(&keys));
-            let step = step.by(commands.restore_streams((saved, at), &keys, is_everything));
+            let step = step.by(commands.restore_streams(saved, at, &keys, is_everything));
             restores.push((keys, step));
         }
         restores.extend(singles);
@@ -124,7 +124,7 @@ impl Draft<'_> {
         let keys = Vec::from_iter(accounts.map(|id| StreamKey::new(id, "")));
         let restore =
             self.commands
-                .restore_streams((saved, "last-good"), &Vec::from_iter(&keys), true);
+                .restore_streams(saved, "last-good", &Vec::from_iter(&keys), true);
         self.steps
             .push(Step::new(Action::Restore, text).by(restore));
     }
@@ -162,7 +162,7 @@ impl Draft<'_> {
                     .map(|(step, _)| step.with_fallback(fallback)),
             );
             for (_, step) in &mut restores {
-                step.add_sentence("If exit code 12 says that a copy is ahead, continue: the next plan deals with that.");
+                step.add_sentence("If the output says that a copy is ahead, continue: the next plan deals with that.");
             }
         }
         self.push_upstreams_first(restores);
@@ -184,7 +184,7 @@ impl Draft<'_> {
             for name in config.into_iter().flat_map(UpstreamName::all_of) {
                 // Backups of single accounts do not have their imports.
                 let known =
-                    resolve_saved((self.situation, self.commands.options), &key.account, name);
+                    resolve_saved(self.situation, self.commands.options, &key.account, name);
                 let fits = |account: &String| match &known {
                     Some(upstream) => upstream.account == *account,
                     None => key.account != *account,
@@ -251,6 +251,9 @@ impl Draft<'_> {
     fn restore_stream(&self, key: &StreamKey, backup: &Backup, at: &str) -> Step {
         let mut words = self.commands.place_of(key, backup, at).words;
         words.extend(REPLACE.map(str::to_owned));
+        if self.commands.has_copy(key) {
+            words.extend(ALLOW_HARMED_COPIES.map(str::to_owned));
+        }
         let mut step = self
             .step_for(Action::Restore, RESTORE, &[key])
             .repeated(WHILE_LEADERLESS);
@@ -331,7 +334,7 @@ impl Draft<'_> {
             return false;
         };
         let upstreams = UpstreamName::all_of(config)
-            .filter_map(|name| resolve_saved((self.situation, options), &key.account, name));
+            .filter_map(|name| resolve_saved(self.situation, options, &key.account, name));
         let mut known = upstreams.filter_map(|one| self.findings.get_key_value(&one));
         known.any(|(upstream, finding)| {
             finding.backup.as_ref().is_none_or(|backup| {

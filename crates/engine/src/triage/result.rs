@@ -10,15 +10,15 @@ use super::evidence::Evidence;
 use super::task::{Command, Task};
 use crate::audit::Unchecked;
 use crate::survey::Quorum;
+use lifeboat_archive::internal::model::finding::Findings;
 
 /// What a system needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Verdict {
     /// Nothing.
     Healthy,
-    /// Time, or a decision of the user.
+    /// Time, a decision of the user, or a check that could not run.
     Undecided,
     /// The steps of the plan.
     NeedsAction,
@@ -27,7 +27,6 @@ pub enum Verdict {
 /// What applies to a stream. The worst case comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Case {
     /// A disk has messages that the cluster can't serve.
     NeedsSalvage,
@@ -46,7 +45,6 @@ pub enum Case {
 /// What a stream lacks for its repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Condition {
     /// A lost node is still a member of the meta group.
     NodeRemoval,
@@ -60,7 +58,7 @@ pub enum Condition {
     Account,
     /// Its servers have to restart.
     Restart,
-    /// Its server or its account is full.
+    /// It is full, or its server or its account is.
     Room,
 }
 
@@ -68,7 +66,6 @@ pub enum Condition {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(test, derive(serde::Deserialize))]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum NodeState {
     /// It responds.
     Responding,
@@ -89,7 +86,6 @@ pub enum NodeState {
 /// The kind of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Action {
     /// Start a silent server, or declare it lost.
     CheckNode,
@@ -163,7 +159,6 @@ impl fmt::Display for NodeState {
 
 /// The state of a system, and what to do.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct Triage {
     /// What the system needs.
     pub verdict: Verdict,
@@ -181,11 +176,20 @@ pub struct Triage {
     pub steps: Vec<Step>,
     /// What was not checked.
     pub unchecked: Vec<Unchecked>,
+    /// What decides the exit code.
+    #[serde(skip)]
+    pub findings: Findings,
+}
+
+impl Triage {
+    /// Whether neither a step nor time would change the result. It can still have gaps, such as a missing login.
+    pub fn is_final(&self) -> bool {
+        self.verdict != Verdict::NeedsAction && self.steps.is_empty()
+    }
 }
 
 /// The state of a stream.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct StreamTriage {
     /// The name of its account.
     pub account: String,
@@ -199,14 +203,12 @@ pub struct StreamTriage {
     pub missing: Vec<Condition>,
     /// The backup to restore.
     pub backup: Option<BackupChoice>,
-    #[doc(hidden)]
     #[serde(skip)]
     pub evidence: Evidence,
 }
 
 /// The backup that a stream needs. What the stream had received later is lost.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct BackupChoice {
     /// Its directory or repository.
     pub path: PathBuf,
@@ -220,7 +222,6 @@ pub struct BackupChoice {
 
 /// Something to do.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct Step {
     /// Its kind.
     pub action: Action,
@@ -245,7 +246,6 @@ pub struct Step {
     /// The answers of a decision. Its command only shows the evidence.
     pub answers: Vec<Answer>,
     /// What its command does.
-    #[doc(hidden)]
     #[serde(skip)]
     pub task: Option<Task>,
     /// The directory into which it saves streams.
@@ -264,7 +264,6 @@ pub struct Step {
 
 /// One way to decide.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct Answer {
     /// When to choose it.
     pub kind: AnswerKind,
@@ -277,7 +276,6 @@ pub struct Answer {
 /// When to choose an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum AnswerKind {
     /// The loss was an accident.
     Repair,

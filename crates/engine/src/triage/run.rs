@@ -6,6 +6,7 @@ use super::assessment::{assess, summarize};
 use super::commands::Commands;
 use super::diagnosis::diagnose;
 use super::finding::list;
+use super::gaps::{close_accepted_gaps, find_unsaved_streams};
 use super::options::TriageOptions;
 use super::plan::plan;
 use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
@@ -14,17 +15,14 @@ use super::wording::word;
 use crate::audit::{Facts, Kind, SystemBackups, Unchecked, describe_hidden_obstacles};
 use crate::backup::Result;
 use crate::survey::SystemConnection;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
 
 /// Finds out what each stream of a system needs, and in which order to do it.
 ///
 /// # Errors
 /// If no server responds, or one that is declared lost is running.
-pub async fn triage(system: &SystemConnection, options: &TriageOptions) -> Result<Triage> {
-    triage_boxed(system, options).await
-}
-
-fn triage_boxed<'a>(
+pub fn triage<'a>(
     system: &'a SystemConnection,
     options: &'a TriageOptions,
 ) -> BoxFuture<'a, Result<Triage>> {
@@ -57,12 +55,28 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
         }),
     }));
     streams.sort_by_key(|one| (one.case, one.account.clone()));
-    let unchecked = find_unchecked(situation, options.backups.as_ref());
+    let mut unchecked = find_unchecked(situation, options.backups.as_ref());
+    close_accepted_gaps(&mut unchecked, options);
     let worst = streams.first().map_or(Case::Healthy, |one| one.case);
-    let verdict = decide(worst, &steps, &unchecked);
+    let gaps: Vec<_> = unchecked
+        .iter()
+        .filter(|check| check.is_open(&options.allowances))
+        .collect();
+    let need = decide(worst, &steps);
+    // Only a check without a response can succeed at the next triage.
+    if need == Verdict::Healthy && !gaps.iter().any(|gap| gap.no_response) {
+        steps.clear();
+    }
+    let verdict = if gaps.is_empty() {
+        need
+    } else {
+        need.max(Verdict::Undecided)
+    };
     let summary = match verdict {
+        Verdict::Undecided if steps.is_empty() => String::from(
+            "The servers and their streams work, but a check that could reveal a loss has not run. Add what its line names, or accept the gap with --allow and the name in brackets.",
+        ),
         Verdict::Healthy => {
-            steps.clear();
             format!(
                 "the system is healthy: {}, nothing to do",
                 count(streams.len() as u64, "stream")
@@ -81,6 +95,7 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
     let call = situation.call();
     let meta_leader = call.meta_leader.clone().filter(|_| call.is_led());
     Triage {
+        findings: findings_of(need, &summary, &unchecked),
         verdict,
         summary,
         nodes: situation.nodes.clone(),
@@ -92,7 +107,18 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
     }
 }
 
-fn decide(worst: Case, steps: &[Step], unchecked: &[Unchecked]) -> Verdict {
+fn findings_of(need: Verdict, summary: &str, unchecked: &[Unchecked]) -> Findings {
+    let mut findings: Findings = unchecked.iter().flat_map(Unchecked::findings).collect();
+    match need {
+        Verdict::Healthy => {}
+        Verdict::Undecided => findings.add(topics::UNDECIDED, summary),
+        Verdict::NeedsAction => findings.add(topics::NEEDS_ACTION, summary),
+    }
+    findings
+}
+
+/// Returns what the servers and their streams need, whatever was not checked.
+fn decide(worst: Case, steps: &[Step]) -> Verdict {
     let has_only = |actions: &[Action]| steps.iter().all(|step| actions.contains(&step.action));
     if worst <= Case::Blocked
         || !has_only(&[
@@ -103,10 +129,7 @@ fn decide(worst: Case, steps: &[Step], unchecked: &[Unchecked]) -> Verdict {
         ])
     {
         Verdict::NeedsAction
-    } else if worst != Case::Healthy
-        || !has_only(&[Action::TriageAgain])
-        || unchecked.iter().any(|check| check.no_response)
-    {
+    } else if worst != Case::Healthy || !has_only(&[Action::TriageAgain]) {
         Verdict::Undecided
     } else {
         Verdict::Healthy
@@ -170,12 +193,16 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         let what = String::from(
             "streams that were lost, deleted or purged; pass --backups or --repo to find them",
         );
-        facts.unchecked.push(Unchecked {
-            what,
-            no_response: situation.observed.last.streams.is_empty(),
-        });
+        facts
+            .unchecked
+            .push(if situation.observed.last.streams.is_empty() {
+                Unchecked::unanswered(what)
+            } else {
+                Unchecked::gap(topics::NO_BACKUPS, what)
+            });
         return facts.unchecked;
     };
+    facts.unchecked.extend(situation.find_sample_gap());
     note_gaps_of_backups(situation, backups, &mut facts);
     facts.unchecked
 }
@@ -186,6 +213,9 @@ fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &
     }
     if !backups.is_empty() {
         backups.note_unsaved_accounts(&situation.observed.last, |_, _| true, facts);
+        facts
+            .unchecked
+            .extend(find_unsaved_streams(situation, backups));
     }
     if let Some(known) = &situation.jwts {
         // The plan pushes the others.
@@ -216,9 +246,12 @@ fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &
         ));
     }
     if let unread @ 1.. = found().map(|one| one.unread as u64).sum::<u64>() {
-        facts.skip_check(format!(
-            "the archives of {}, for lack of time; `lifeboat audit` and a restore read them",
+        let what = format!(
+            "the archives of {}, for lack of time; raise --time-limit, or run `lifeboat audit`",
             count(unread, "backup")
-        ));
+        );
+        facts
+            .unchecked
+            .push(Unchecked::gap(topics::UNREAD_BACKUPS, what));
     }
 }

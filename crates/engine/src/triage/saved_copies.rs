@@ -26,7 +26,7 @@ use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::links::{Link, SearchBudget, StayingUpstream};
-use lifeboat_archive::model::continuity::{CopyDoubt, Fit};
+use lifeboat_archive::internal::model::continuity::{CopyDoubt, Fit};
 
 impl Situation {
     /// Compares their recent backups with their upstreams, and with the recent backups of those. What it can't decide is left to
@@ -34,7 +34,8 @@ impl Situation {
     pub(super) async fn compare_saved_copies(
         &self,
         logins: &AccountLogins,
-        (backups, options): (&SystemBackups, &TriageOptions),
+        backups: &SystemBackups,
+        options: &TriageOptions,
         deadline: Instant,
     ) -> BTreeSet<UnfitBackup> {
         let budget = &SearchBudget::new(deadline.saturating_duration_since(Instant::now()));
@@ -45,8 +46,7 @@ impl Situation {
             for (backup, baseline) in backups.recent(&key) {
                 let links = (baseline.topology().into_iter()).flat_map(UpstreamName::all_of);
                 let links = links.filter_map(|name| {
-                    resolve_saved((self, options), &key.account, name)
-                        .zip(baseline.last_copied(name))
+                    resolve_saved(self, options, &key.account, name).zip(baseline.last_copied(name))
                 });
                 for (upstream, copied) in links {
                     let misfit = |upstream_time| UnfitBackup {

@@ -9,12 +9,12 @@ use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::result::NodeState;
-use crate::audit::{Absence, Backup, Difference, Obstacle, Severity, Unchecked, compare_replicas};
+use crate::audit::{Absence, Backup, Difference, Obstacle, Unchecked, compare_replicas};
 use crate::copies::{StreamKey, short_hash};
 use crate::jetstream::{Connection, StreamInfo};
 use crate::links::{Creation, Fork, Position, Recollection, Restart, SurveyedLinks};
 use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::parse_time_ns;
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);
@@ -30,15 +30,11 @@ pub(super) struct OpenChecks(pub(super) Vec<Unchecked>);
 impl OpenChecks {
     /// Records a check that was not requested, or not possible.
     pub(super) fn skip_check(&mut self, what: impl Into<String>) {
-        self.add(what.into(), false);
+        self.0.push(Unchecked::skipped(what));
     }
 
     pub(super) fn check_unanswered(&mut self, what: impl Into<String>) {
-        self.add(what.into(), true);
-    }
-
-    fn add(&mut self, what: String, no_response: bool) {
-        self.0.push(Unchecked { what, no_response });
+        self.0.push(Unchecked::unanswered(what));
     }
 }
 
@@ -127,6 +123,9 @@ pub(super) struct Situation {
     pub(super) misfits: BTreeSet<UnfitBackup>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
+    /// The streams of which only a sample was compared after a restart.
+    #[cfg_attr(test, serde(default))]
+    pub(super) samples: BTreeSet<StreamKey>,
     pub(super) open_checks: OpenChecks,
 }
 
@@ -305,7 +304,7 @@ impl Situation {
     /// Whether a stream can need a restore. A doubt leaves it as it is.
     pub(super) fn has_certain_loss(&self, key: &StreamKey) -> bool {
         let mut absences = self.absences.get(key).into_iter().flatten();
-        absences.any(|one| one.severity == Severity::Critical)
+        absences.any(Absence::is_major)
     }
 
     pub(super) fn account_name<'a>(&'a self, id: &'a String) -> &'a String {

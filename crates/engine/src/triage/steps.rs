@@ -24,6 +24,10 @@ pub(super) const FIND_BACKUPS: [&str; 2] = [
     "Find a backup of",
     ", or make one with `lifeboat salvage` from the lost disk or a damaged backup. Pass it to the triage with --backups.",
 ];
+pub(super) const RAISE_LIMITS: [&str; 2] = [
+    "Raise the limit of",
+    " with `nats stream edit`. If a stream is meant to be full, pass --allow stream-full:STREAM to the triage.",
+];
 pub(super) const FIND_STREAMS: &str = "Pass a backup with --backups or --repo, or make one with `lifeboat salvage` from an old disk. If there is neither, create the streams again.";
 pub(super) const FOLLOW_LINES: [&str; 2] = [
     "Do what the report about",

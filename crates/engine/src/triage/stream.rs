@@ -19,14 +19,12 @@ use super::options::TriageOptions;
 use super::outage::{Basis, Need};
 use super::result::Case::{NeedsRestore, Unknown};
 use super::situation::{Situation, UnfitBackup};
-use crate::audit::{
-    Absence, AccountBackups, Backup, Severity, acceptance_of, is_dismissed, span_text,
-};
+use crate::audit::{Absence, AccountBackups, Backup, acceptance_of, is_dismissed, span_text};
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::links::{Link, Verdict};
 use crate::survey::Placement;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 #[derive(Clone, Copy)]
 pub(super) struct Stream<'a> {
@@ -55,7 +53,7 @@ impl<'a> Stream<'a> {
         let newest = found.backups.newest.get(name)?;
         let mut lost = self
             .absences()
-            .filter(|one| one.severity == Severity::Critical)
+            .filter(|absence| absence.is_major())
             .filter_map(|one| Some(&one.evidence.as_ref()?.0));
         // A backup of an outage that has ended is no other history.
         let is_missed = |orphan: &&Backup| {

@@ -14,7 +14,6 @@ pub(super) const SOME_KEY: &str = "KEY_FILE";
 const NO_MEMBER: u64 = 10044;
 
 /// What a program has to know to carry out a step.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub enum Task {
     Run(Invocation),
@@ -26,7 +25,6 @@ pub enum Task {
 }
 
 /// A command of Lifeboat.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invocation {
     pub arguments: Vec<String>,
@@ -35,7 +33,6 @@ pub struct Invocation {
 }
 
 /// A request to the meta group.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub enum MetaRequest {
     LowerQuorum(usize),

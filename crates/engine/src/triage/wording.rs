@@ -56,6 +56,9 @@ impl Draft<'_> {
             Measure::Restart(node) => self.restart(node),
             Measure::MakeRoom(node) => self.make_room(node),
             Measure::RaiseAccountLimits => self.raise_account_limits(),
+            Measure::RaiseStreamLimits(keys) => {
+                self.advise(Action::MakeRoom, steps::RAISE_LIMITS, keys)
+            }
             Measure::RepairAccounts => self.repair_accounts(),
             Measure::UpdateJwts => self.update_jwts(),
             Measure::StopClients(keys) => {

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::AccountOptions;
-use lifeboat_engine::jetstream::Connection;
-use lifeboat_repository::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::AccountOptions;
+use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_repository::internal::{
     ExportOptions, Moment, PruneOptions, Recipients, Repository, RepositoryError, Round, Writer,
 };
 use time::OffsetDateTime;

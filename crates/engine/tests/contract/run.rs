@@ -5,12 +5,13 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, RestoreOptions, back_up_account,
     plan_account, restore_account,
 };
-use lifeboat_engine::jetstream::{Connection, SnapshotOptions};
+use lifeboat_engine::internal::jetstream::{Connection, SnapshotOptions};
 use lifeboat_wait::pause_for;
 use memchr::memmem;
 use time::OffsetDateTime;
@@ -115,10 +116,9 @@ impl Workload<'_> {
         if let Some(points) = points {
             let connection = self.servers.connect_engine(self.servers.url()).await?;
             let added = points.add(&connection).await;
-            for alarm in added.map_or_else(
-                |error| vec![error.to_string()],
-                |round| [round.missing, round.warnings].concat(),
-            ) {
+            for alarm in
+                added.map_or_else(|error| vec![error.to_string()], |round| alarms_of(&round))
+            {
                 self.add_alarm("earlier point", &alarm, violations);
             }
         }
@@ -267,12 +267,7 @@ impl Workload<'_> {
             }
             let plan = plan_account(&connection, path, &options).await?;
             plan.check(true)?;
-            notes.extend(
-                plan.streams()
-                    .flat_map(|stream| &stream.notes)
-                    .chain(&plan.notes)
-                    .cloned(),
-            );
+            notes.extend(plan.all_findings().texts(Kind::Information));
             restore_account(&connection, plan, &options, &(), std::future::pending()).await
         };
         let restored = tokio::time::timeout(4 * TIMEOUT, restore).await;
@@ -287,10 +282,11 @@ impl Workload<'_> {
             }
         };
         summary.failed.values().for_each(|error| alarm(error));
-        let streams = summary.restored.values();
-        let missing =
-            streams.flat_map(|stream| stream.missing.iter().chain(&stream.misplaced_consumers));
-        missing.chain(&summary.missing).for_each(|text| alarm(text));
+        let findings = summary.all_findings();
+        let alarms = findings
+            .iter()
+            .filter(|finding| finding.kind() != Kind::Information);
+        alarms.for_each(|finding| alarm(finding));
         Ok(summary.failed.is_empty().then(|| notes.join("; ")))
     }
 }
@@ -313,7 +309,7 @@ async fn save(
         Ok(round) => {
             let increments = round.point.changed_streams().count() - round.snapshots.len();
             (
-                [round.missing, round.warnings].concat(),
+                alarms_of(&round),
                 round.point.streams().count(),
                 increments.try_into().unwrap(),
             )
@@ -334,6 +330,8 @@ fn backup_options(case: &Case) -> AccountOptions {
         resume: false,
         stream: BackupOptions {
             snapshot,
+            // The model knows every job, so a missing one fails the case in any event.
+            accepts_jobs_in_transit: true,
             ..BackupOptions::default()
         },
     }
@@ -343,4 +341,12 @@ fn backup_options(case: &Case) -> AccountOptions {
 fn is_torn(snapshot: &[u8], before: &BTreeSet<Id>, after: &BTreeSet<Id>) -> bool {
     let contains = |id: &Id| memmem::find(snapshot, &marker(*id).as_bytes()[2..12]).is_some();
     !before.difference(after).all(contains) || after.difference(before).any(contains)
+}
+
+fn alarms_of(round: &lifeboat_repository::internal::Round) -> Vec<String> {
+    let findings = round.findings().into_iter();
+    let alarms = findings.filter(|finding| {
+        finding.topic != lifeboat_archive::internal::model::finding::topics::POINT_NOTE
+    });
+    alarms.map(|finding| finding.text).collect()
 }

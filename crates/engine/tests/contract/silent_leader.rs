@@ -1,7 +1,7 @@
 //! A leader that dies directly after its stream was read causes no false alarm.
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{AccountOptions, BackupOptions};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
 use serde_json::json;
 
 use crate::case::Body;
@@ -55,5 +55,5 @@ async fn evictions_during_a_point_are_explained_without_the_leader() {
         never = interfere => never,
     };
     assert_eq!(round.incidents, []);
-    assert_eq!(round.missing, Vec::<String>::new());
+    assert!(round.missing.is_empty(), "{:?}", round.missing);
 }

@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use lifeboat_archive::offline::{LoginSource, SystemFiles};
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::offline::{LoginSource, SystemFiles};
+use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, AccountRestoreSummary, BackupError,
 };
-use lifeboat_engine::system::{
+use lifeboat_engine::internal::system::{
     Logins, SystemConnection, SystemOptions, SystemRestoreOptions, back_up_system, plan_system,
     restore_system,
 };
@@ -65,8 +66,7 @@ impl System {
         let plan = plan_system(connection, logins, &SystemFiles::open(path)?, &options).await?;
         plan.check(true)?;
         for account in plan.accounts().values() {
-            let of_streams = account.streams().flat_map(|stream| &stream.notes);
-            notes.extend(of_streams.chain(&account.notes).cloned());
+            notes.extend(account.all_findings().texts(Kind::Information));
         }
         let never = std::future::pending();
         let summary = restore_system(connection, logins, plan, &options, &(), never).await?;
@@ -76,7 +76,7 @@ impl System {
             total.restored.extend(account.restored);
             total.failed.extend(account.failed);
             total.failed.extend(account.not_restorable);
-            total.missing.extend(account.missing);
+            total.findings.extend(account.findings);
         }
         Ok(total)
     }

@@ -13,8 +13,8 @@ mod servers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::offline::{
     BackupFiles, MessageFilter, SalvageOptions, SalvagedStream, read_messages, salvage,
 };
 
@@ -36,7 +36,11 @@ fn save(
     // If damage has destroyed all that shows the account of a backup, a note advises this.
     let first = salvage(&options, None).unwrap();
     let mut report = first.streams;
-    if first.notes.iter().any(|note| note.contains("--account")) {
+    if first
+        .findings
+        .iter()
+        .any(|finding| finding.text.contains("--account"))
+    {
         let _unless_unwritten = std::fs::remove_dir_all(target);
         options.account = Some(fixture.cluster.credentials().account.clone());
         report = salvage(&options, None).unwrap().streams;
@@ -59,7 +63,7 @@ fn save(
         messages.insert(message.sequence, message.to_stored());
         Ok(())
     });
-    assert_eq!(read.unwrap().missing.len(), report.missing.len());
+    assert_eq!(read.unwrap().missing.len(), report.missing().len());
     (report, messages)
 }
 
@@ -97,7 +101,10 @@ fn check_case(fixture: &Fixture, layouts: &[&Layout], seed: u64) -> usize {
         })
     };
     // Without any index, whole records at the end of the last block can vanish without a trace.
-    let is_traceless = report.notes.iter().any(|note| note.contains("no trace"))
+    let is_traceless = report
+        .notes()
+        .iter()
+        .any(|note| note.contains("no disk has a current index"))
         && damages.iter().flatten().any(Damage::removes_bytes);
     let expected = fixture
         .published
@@ -146,7 +153,9 @@ async fn check_version(version: &str, kinds: &[Kind], shape: Shape) {
                 "{report:#?}"
             );
             assert!(
-                report.missing.is_empty() && report.possibly_revived == 0 && report.consumers == 1,
+                report.missing().is_empty()
+                    && report.possibly_revived == 0
+                    && report.consumers == 1,
                 "{report:#?}"
             );
         }

@@ -3,8 +3,8 @@
 use std::fs;
 
 use futures_util::StreamExt as _;
-use lifeboat_archive::offline::SalvageOptions;
-use lifeboat_engine::jetstream::read_messages;
+use lifeboat_archive::internal::offline::SalvageOptions;
+use lifeboat_engine::internal::jetstream::read_messages;
 
 use crate::damage::{Damage, How};
 use crate::fixture::{Fixture, Kind, STREAM, Shape, TIMEOUT};

@@ -101,7 +101,7 @@ fn check_routes(objects: &Objects, server: &Server, namespace: &str) -> Vec<Refu
             });
             let mut hosts = addresses.map(|address| host_of(text(address)));
             if let Some(host) =
-                hosts.find(|host| !is_own_host(host, objects, (&server.stateful_set, namespace)))
+                hosts.find(|host| !is_own_host(host, objects, &server.stateful_set, namespace))
             {
                 let host = if host.is_empty() {
                     "an unknown host"
@@ -132,7 +132,7 @@ fn host_of(address: &str) -> &str {
 }
 
 /// Whether a host is `[POD.]SERVICE[.NAMESPACE[.svc[.DOMAIN]]]` of this release.
-fn is_own_host(host: &str, objects: &Objects, (set, namespace): (&str, &str)) -> bool {
+fn is_own_host(host: &str, objects: &Objects, set: &str, namespace: &str) -> bool {
     let labels = Vec::from_iter(host.split('.'));
     let ordinal = labels[0]
         .strip_prefix(set)

@@ -59,7 +59,8 @@ pub struct Guard {
 impl Guard {
     pub(crate) fn new(
         helm: &Tool,
-        (directory, kubeconfig): (&Path, &Path),
+        directory: &Path,
+        kubeconfig: &Path,
         bounds: Bounds,
         logins: Logins,
     ) -> Self {

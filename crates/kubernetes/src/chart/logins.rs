@@ -4,7 +4,7 @@
 //! after which the servers no longer serve their streams.
 
 use lifeboat_harness::Credentials;
-use lifeboat_harness::observed::{credentials, new_password};
+use lifeboat_harness::internal::{credentials, new_password};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

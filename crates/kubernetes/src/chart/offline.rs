@@ -1,6 +1,6 @@
 //! Renders and checks a chart without a cluster.
 
-use lifeboat_harness::observed::new_password;
+use lifeboat_harness::internal::new_password;
 use serde_json::Value;
 
 use super::blame::blame;

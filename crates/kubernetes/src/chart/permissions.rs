@@ -53,7 +53,7 @@ impl Subjects {
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_archive::model::SubjectPattern;
+    use lifeboat_archive::internal::model::SubjectPattern;
 
     use super::*;
 

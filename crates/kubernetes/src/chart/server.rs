@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::{fs, io};
 
-use lifeboat_harness::observed::read_config;
+use lifeboat_harness::internal::read_config;
 use serde_json::Value;
 
 use super::objects::{Objects, label};
@@ -48,7 +48,7 @@ impl Server {
         }
         let pod = &set["spec"]["template"]["spec"];
         let container = server_container(pod);
-        let variables = variables(objects, container, (name_of(set), namespace));
+        let variables = variables(objects, container, name_of(set), namespace);
         let path = config_path(container).map_err(refuse)?;
         let root = MountedFiles::write(objects, set);
         let root =
@@ -130,7 +130,7 @@ impl MountedFiles {
     pub(super) fn write(objects: &Objects, set: &Value) -> io::Result<Self> {
         let pod = &set["spec"]["template"]["spec"];
         let root = tempfile::tempdir_in(lifeboat_harness::temp_dir())?;
-        write_mounts(objects, (pod, server_container(pod)), root.path())?;
+        write_mounts(objects, pod, server_container(pod), root.path())?;
         Ok(Self(root))
     }
 
@@ -184,7 +184,8 @@ fn config_path(container: &Value) -> Result<&str, String> {
 fn variables(
     objects: &Objects,
     container: &Value,
-    (set, namespace): (&str, &str),
+    set: &str,
+    namespace: &str,
 ) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     for source in items(&container["envFrom"]) {
@@ -234,11 +235,7 @@ fn inside(root: &Path, path: impl AsRef<Path>) -> Option<PathBuf> {
 }
 
 /// Writes the files that a container gets from `ConfigMap`s and `Secret`s.
-fn write_mounts(
-    objects: &Objects,
-    (pod, container): (&Value, &Value),
-    root: &Path,
-) -> io::Result<()> {
+fn write_mounts(objects: &Objects, pod: &Value, container: &Value, root: &Path) -> io::Result<()> {
     let mut mounts = Vec::from_iter(items(&container["volumeMounts"]));
     mounts.sort_by_key(|mount| text(&mount["mountPath"]).len());
     for mount in mounts {

@@ -184,7 +184,9 @@ pub(super) fn read_text(path: &Path) -> Result<String, String> {
         return Err(String::from("expected a file of at most 16 MiB"));
     }
     let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-    let text = String::from_utf8(bytes)
-        .map_err(|_| String::from("it is not UTF-8; save it in that encoding"))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    let (text, _, is_invalid) = encoding_rs::UTF_8.decode(&bytes);
+    if is_invalid {
+        return Err(String::from("it is not UTF-8; save it in that encoding"));
+    }
+    Ok(text.into_owned())
 }

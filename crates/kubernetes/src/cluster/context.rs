@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_harness::observed::new_password;
+use lifeboat_harness::internal::new_password;
 use serde_json::Value;
 
 use crate::chart::{Bounds, Chart, Storage, Summary, render_chart};

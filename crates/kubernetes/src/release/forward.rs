@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use lifeboat_harness::observed::monitor_at;
+use lifeboat_harness::internal::monitor_at;
 use lifeboat_wait::pause_for;
 use semver::Version;
 use serde_json::Value;
@@ -63,8 +63,8 @@ pub(super) async fn forward(
         }
     };
     tokio::join!(
-        keep_open(&kubectl, (&pod, client_port), &set_client),
-        keep_open(&kubectl, (&pod, monitor_port), &set_monitor),
+        keep_open(&kubectl, &pod, client_port, &set_client),
+        keep_open(&kubectl, &pod, monitor_port, &set_monitor),
         follow
     );
 }
@@ -82,19 +82,21 @@ async fn identify(pod: &str, monitor: SocketAddr) -> Option<(String, Version, Pa
 
 async fn keep_open(
     kubectl: &Tool,
-    target: (&str, u16),
+    pod: &str,
+    port: u16,
     address: &watch::Sender<Option<SocketAddr>>,
 ) {
     loop {
         let began = Instant::now();
-        open(kubectl, target, address).await;
+        open(kubectl, pod, port, address).await;
         pause_for(START_INTERVAL.saturating_sub(began.elapsed())).await;
     }
 }
 
 async fn open(
     kubectl: &Tool,
-    (pod, port): (&str, u16),
+    pod: &str,
+    port: u16,
     address: &watch::Sender<Option<SocketAddr>>,
 ) -> Option<()> {
     let mut command = kubectl.command(&[

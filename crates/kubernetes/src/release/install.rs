@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_harness::observed::{PrivateDirectory, ProcessGroup};
+use lifeboat_harness::internal::{PrivateDirectory, ProcessGroup};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -96,12 +96,7 @@ impl Release {
         tasks.spawn(observer.run());
         Ok(Self {
             _tasks: tasks,
-            guard: Guard::new(
-                &helm,
-                (directory.path(), &kubeconfig),
-                bounds,
-                logins.clone(),
-            ),
+            guard: Guard::new(&helm, directory.path(), &kubeconfig, bounds, logins.clone()),
             chart: chart.clone(),
             reader_image: options.reader_image,
             is_encrypted: server.is_encrypted().into(),

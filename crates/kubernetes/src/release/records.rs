@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use lifeboat_harness::observed::{find_panic, monitor_at};
+use lifeboat_harness::internal::{find_panic, monitor_at};
 use serde_json::{Value, json};
 
 use super::pod::Slot;

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use lifeboat_harness::observed::PrivateDirectory;
+use lifeboat_harness::internal::PrivateDirectory;
 use lifeboat_harness::{Cluster, ServerBinary, ServerSource};
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -86,20 +87,12 @@ impl Release {
     }
 
     pub(super) fn note(&self, text: String) {
-        self.notes
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
-            .push(text);
+        self.notes.lock().push(text);
     }
 
     /// Returns what the user should know, and was not returned yet.
     pub fn take_notes(&self) -> Vec<String> {
-        std::mem::take(
-            &mut self
-                .notes
-                .lock()
-                .unwrap_or_else(std::sync::PoisonError::into_inner),
-        )
+        std::mem::take(&mut self.notes.lock())
     }
 
     /// Returns the names of the pods that have existed, by ordinal.

@@ -8,18 +8,19 @@ use futures_util::future::BoxFuture;
 use super::point::SystemPoint;
 use super::repository::SystemRepository;
 use crate::catalog::Moment;
-use crate::choice::refuse_newest;
+use crate::choice::{Choice, Purpose, find_open_losses};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::export::{Export, ExportOptions};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::{Staging, SystemRecord};
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::offline::{Staging, SystemRecord};
 
 /// The result of exporting a system.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct SystemExport {
     /// The point.
     pub point: SystemPoint,
@@ -29,8 +30,10 @@ pub struct SystemExport {
     pub incidents: Vec<(String, Incident)>,
     /// Whether something needs a missing or damaged object.
     pub is_damaged: bool,
-    /// What the system had and the backup lacks, in sentences.
-    pub missing: Vec<String>,
+    /// Whether streams have their states from before these incidents.
+    pub is_last_good: bool,
+    /// What the system had and the backup lacks.
+    pub missing: Findings,
 }
 
 impl SystemRepository {
@@ -40,6 +43,7 @@ impl SystemRepository {
     /// Those of [`Catalog::choose`](crate::Catalog::choose) and [`Repository::export`]. The target is not created then.
     pub fn export<'a>(
         &'a self,
+        purpose: Purpose,
         moment: Option<Moment>,
         filter: &'a SystemFilter,
         target: &'a Path,
@@ -50,7 +54,8 @@ impl SystemRepository {
             let (mut record, mut accounts, mut incidents) =
                 (point.record.clone(), BTreeMap::new(), Vec::new());
             select(&mut record, filter);
-            let mut damage = Vec::new();
+            let (mut damage, mut missing) = (Vec::new(), Findings::default());
+            let mut is_last_good = false;
             for (id, entry) in &mut record.accounts {
                 let name = &entry.name;
                 if let Some(object) = entry.jwt.take() {
@@ -66,10 +71,14 @@ impl SystemRepository {
                 let names = filter.streams_of(id, name).unwrap_or_default();
                 let exporting = async {
                     let location = self.account_location(&directory);
-                    let (repository, mut own, open) =
-                        choose(&location, (moment, *number), &names).await?;
+                    let repository = open_account(&location).await?;
+                    let choice = choose(&repository, purpose, moment, *number, &names).await?;
+                    let mut own = choice.point;
                     own.ended_at = point.moment_of(id, &own);
-                    incidents.extend(open.into_iter().map(|one| (name.clone(), one)));
+                    is_last_good |= choice.moment == Moment::LastGood;
+                    missing.extend(choice.findings.in_account(name));
+                    let open = choice.incidents.into_iter();
+                    incidents.extend(open.map(|incident| (name.clone(), incident)));
                     if had_selected(&own, &names) {
                         let export = repository
                             .export(&own, &names, &staging.path().join(&directory), options)
@@ -82,33 +91,30 @@ impl SystemRepository {
                 };
                 let exported =
                     unless_damaged(exporting.await).map_err(|error| name_account(name, error))?;
-                damage.extend(
-                    exported
-                        .err()
-                        .map(|error| format!("account {name}: {error}")),
-                );
+                if let Err(error) = exported {
+                    damage.push(format!("account {name}: {error}"));
+                }
             }
             let is_damaged =
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.ended_at = time_text(point.ended_at);
             record.missing.extend(damage);
-            (record.notes).extend(point.describe_gone().chain(point.describe_unselected()));
+            let unselected = point.describe_unselected(|id| record.accounts.contains_key(id));
+            missing.add_all(topics::UNSELECTED_STREAM, unselected);
+            record.notes.extend(point.describe_gone());
+            record.notes.extend(point.describe_unselected(|_| true));
             record.write(staging.path())?;
             staging.commit(None)?;
-            let mut missing = record.missing;
+            missing.extend(findings_of(&record.missing, &[]));
             for (name, export) in &accounts {
-                missing.extend(
-                    export
-                        .missing
-                        .iter()
-                        .map(|part| format!("account {name}: {part}")),
-                );
+                missing.extend(export.missing.clone().in_account(name));
             }
             Ok(SystemExport {
                 point,
                 accounts,
                 incidents,
                 is_damaged,
+                is_last_good,
                 missing,
             })
         })
@@ -137,16 +143,22 @@ fn name_account(name: &str, error: RepositoryError) -> RepositoryError {
     }
 }
 
-/// Returns the point of an account that belongs to a point of its system, with its open incidents.
+async fn open_account(location: &str) -> Result<Repository> {
+    match Repository::open(location).await {
+        Err(RepositoryError::InvalidInput(_)) => Err(RepositoryError::missing(location)),
+        opened => opened,
+    }
+}
+
+/// Chooses the point of an account that belongs to a point of its system.
 async fn choose(
-    location: &str,
-    (moment, number): (Option<Moment>, u64),
+    repository: &Repository,
+    purpose: Purpose,
+    moment: Option<Moment>,
+    number: u64,
     names: &NameFilter,
-) -> Result<(Repository, Point, Vec<Incident>)> {
-    let repository = match Repository::open(location).await {
-        Err(RepositoryError::InvalidInput(_)) => return Err(RepositoryError::missing(location)),
-        opened => opened?,
-    };
+) -> Result<Choice> {
+    let location = repository.location();
     let catalog = repository.catalog().await?;
     if !catalog.numbers().contains(number) {
         return Err(RepositoryError::damaged(
@@ -156,13 +168,16 @@ async fn choose(
     }
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| one.point <= number && names.matches(&one.stream));
-    let own = match moment {
-        None if incidents.iter().any(Incident::is_severe) => {
-            incidents.retain(Incident::is_severe);
-            return Err(refuse_newest(&incidents, Some(location)));
-        }
-        Some(Moment::LastGood) if !incidents.is_empty() => moment,
-        Some(_) | None => Some(Moment::Point(number)),
+    let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
+    let own = if is_last_good && !incidents.is_empty() {
+        Moment::LastGood
+    } else {
+        Moment::Point(number)
     };
-    Ok((repository, catalog.choose(own, names).await?, incidents))
+    let choice = catalog.choose_for(purpose, Some(own), names).await?;
+    Ok(Choice {
+        findings: find_open_losses(purpose, moment, &incidents, Some(location)),
+        incidents,
+        ..choice
+    })
 }

@@ -7,13 +7,12 @@ use time::OffsetDateTime;
 use time::serde::rfc3339;
 
 use crate::point::{Point, time_text};
-use lifeboat_archive::compat::remarks::AccountMention;
-use lifeboat_archive::model::{NameFilter, SystemFilter};
-use lifeboat_archive::offline::SystemRecord;
+use lifeboat_archive::internal::compat::remarks::AccountMention;
+use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_archive::internal::offline::SystemRecord;
 
 /// A restore point of all accounts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SystemPoint {
     /// Its number, from 1 on.
     pub number: u64,
@@ -35,7 +34,7 @@ pub struct SystemPoint {
 
 impl SystemPoint {
     /// Describes the accounts that the servers no longer have.
-    pub fn describe_gone(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn describe_gone(&self) -> impl Iterator<Item = String> {
         self.gone.iter().map(|(id, time)| {
             let name = self.record.accounts.get(id).map_or(id, |one| &one.name);
             format!(
@@ -45,8 +44,15 @@ impl SystemPoint {
     }
 
     /// Describes the accounts that only earlier points have selected.
-    pub(super) fn describe_unselected(&self) -> impl Iterator<Item = String> {
-        self.unselected.iter().map(|(id, time)| {
+    pub(super) fn describe_unselected(
+        &self,
+        is_exported: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = String> {
+        let exported = self
+            .unselected
+            .iter()
+            .filter(move |(id, _)| is_exported(id));
+        exported.map(|(id, time)| {
             let name = self.record.accounts.get(id).map_or(id, |one| &one.name);
             format!(
                 "account {name} has its state of {time}, because later backups have not selected it"

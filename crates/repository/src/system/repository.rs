@@ -13,8 +13,8 @@ use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::keys::{Identities, Recipients};
 use crate::repository::{ACCOUNTS, Repository, SETTINGS, SYSTEM};
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::sha256;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::sha256;
 
 /// The restore points of all accounts of a system.
 #[derive(Debug, Clone)]

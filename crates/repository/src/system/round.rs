@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use super::point::SystemPoint;
 use crate::repository::Repository;
 use crate::writer::Round;
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
 
 /// The result of reading a system once.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SystemRound {
     /// The newest point.
     pub point: SystemPoint,
@@ -19,50 +20,46 @@ pub struct SystemRound {
 }
 
 impl SystemRound {
-    /// Returns sentences of all accounts, each after the name of its account.
-    fn of_accounts(&self, texts: fn(&Round) -> &[String]) -> Vec<String> {
-        let accounts = self.accounts.iter();
-        accounts
-            .flat_map(|(name, (_, round))| {
-                texts(round)
-                    .iter()
-                    .map(move |text| format!("account {name}: {text}"))
-            })
-            .collect()
-    }
-
-    /// Returns additional information, in sentences.
-    pub fn notes(&self) -> Vec<String> {
-        [
-            self.point.record.notes.clone(),
-            self.of_accounts(|round| &round.notes),
-        ]
-        .concat()
-    }
-
-    /// Returns the incidents of this round, and the chains that had to start again, in sentences.
-    pub fn warnings(&self) -> Vec<String> {
-        let mut all = Vec::new();
+    /// Returns what the round has found apart from [`Self::missing`], such as new incidents.
+    pub fn events(&self) -> Findings {
+        let mut events = Findings::default();
+        events.add_all(topics::POINT_NOTE, &self.point.record.notes);
         for (name, (repository, round)) in &self.accounts {
-            for text in &round.warnings {
-                let incident = round.incidents.iter().find(|one| one.to_string() == *text);
-                let own = incident.map(|one| one.describe(Some(repository.location())));
-                all.push(format!("account {name}: {}", own.as_ref().unwrap_or(text)));
+            for mut event in round.events.clone() {
+                let mut incidents = round.incidents.iter();
+                // The numbers of an account's points differ from those of its system.
+                if let Some(incident) =
+                    incidents.find(|incident| incident.to_string() == event.text)
+                {
+                    event.text = incident.describe(Some(repository.location()));
+                }
+                events.push(event.in_account(name));
             }
         }
-        all
+        events
     }
 
     /// Describes everything that the system has and the point lacks.
-    pub fn missing(&self) -> Vec<String> {
-        [
-            self.point.record.missing.clone(),
-            self.point
-                .describe_gone()
-                .map(|text| text + "; if it was deleted, pass --exclude-account")
-                .collect(),
-            self.of_accounts(|round| &round.missing),
-        ]
-        .concat()
+    pub fn missing(&self) -> Findings {
+        let mut missing = findings_of(&self.point.record.missing, &[]);
+        let gone = self.point.describe_gone();
+        missing.add_all(
+            topics::INCOMPLETE_BACKUP,
+            gone.map(|text| text + "; if it was deleted, pass --exclude-account"),
+        );
+        for (name, (_, round)) in &self.accounts {
+            missing.extend(
+                round
+                    .missing
+                    .iter()
+                    .map(|lack| lack.clone().in_account(name)),
+            );
+        }
+        missing
+    }
+
+    /// Returns everything that the round has found.
+    pub fn findings(&self) -> Findings {
+        self.events().into_iter().chain(self.missing()).collect()
     }
 }

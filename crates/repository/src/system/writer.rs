@@ -16,16 +16,17 @@ use crate::keys::Recipients;
 use crate::point::now;
 use crate::repository::Repository;
 use crate::writer::{HEARTBEAT, Pace, Round, Writer};
-use lifeboat_archive::compat::remarks::AccountMention;
-use lifeboat_archive::model::{Identity, SystemFilter};
-use lifeboat_archive::offline::SystemRecord;
-use lifeboat_engine::backup::{AccountProgress, back_up_changes_together, for_each_account};
-use lifeboat_engine::system::{
+use lifeboat_archive::internal::compat::remarks::AccountMention;
+use lifeboat_archive::internal::model::{Identity, SystemFilter};
+use lifeboat_archive::internal::offline::SystemRecord;
+use lifeboat_engine::internal::backup::{
+    AccountProgress, back_up_changes_together, for_each_account,
+};
+use lifeboat_engine::internal::system::{
     Logins, Roster, RosterAccount, SystemConnection, SystemOptions, SystemProgress,
 };
 
 /// Adds points to the repository of a system. It needs no private key, deletes nothing, and can be dropped at any moment.
-#[non_exhaustive]
 pub struct SystemWriter {
     /// Whether the next point may be of another cluster or domain than the earlier ones, as after a rebuild.
     pub is_adopting: bool,

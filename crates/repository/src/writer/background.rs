@@ -18,8 +18,8 @@ use futures_util::future::{RemoteHandle, select_all};
 use super::job::{Job, Upload};
 use super::state::State;
 use crate::error::Result;
-use lifeboat_archive::offline::StreamRecord;
-use lifeboat_engine::backup::{Changes, Excess, RoundLimits};
+use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_engine::internal::backup::{Changes, Excess, RoundLimits};
 
 /// The number of rounds within the limits after which a stream is no longer slow.
 const FORGET_AFTER: u32 = 20;

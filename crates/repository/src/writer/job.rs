@@ -12,8 +12,8 @@ use crate::part;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use lifeboat_engine::backup::{AccountOptions, Baseline, Changes, back_up_changes};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::backup::{AccountOptions, Baseline, Changes, back_up_changes};
+use lifeboat_engine::internal::jetstream::Connection;
 
 pub(super) struct Job {
     pub(super) stream: String,
@@ -48,28 +48,24 @@ impl Job {
         check_owner(
             &connection,
             self.newest.as_ref(),
-            (repository.location(), false),
+            repository.location(),
+            false,
         )
         .await?;
         let (scratch, read_at) = (Scratch::create_in(&self.work_directory)?, now(false));
         let baselines = BTreeMap::from_iter(self.baseline.map(|one| (stream.clone(), one)));
-        let changes = back_up_changes(
-            &connection,
-            (scratch.path(), &baselines),
-            &self.options,
-            &(),
-        )
-        .await?;
+        let changes =
+            back_up_changes(&connection, scratch.path(), &baselines, &self.options, &()).await?;
         self.connection.adopt_sizes(&connection, stream);
         drop((connection, self.connection));
         let Some(change) = changes.streams.get(stream) else {
             return Ok(None);
         };
-        let backup = (&*change.directory, &change.added);
         let uploading = part::upload(
             &repository.store,
-            (stream, self.number),
-            backup,
+            stream,
+            self.number,
+            change,
             &repository.recipients,
         );
         let (part, bytes) = uploading.await?;

@@ -1,6 +1,6 @@
 //! Builds the next point from the changes of an account.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use time::{Duration, OffsetDateTime};
@@ -10,22 +10,25 @@ use super::state::State;
 use crate::hold::{Hold, keep_largest};
 use crate::incident::{Incident, IncidentKind};
 use crate::point::{ClockStep, Point, Unconfirmed, now};
-use lifeboat_archive::model::{Identity, NameFilter};
-use lifeboat_archive::offline::StreamRecord;
-use lifeboat_engine::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::model::{Identity, NameFilter};
+use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_engine::internal::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
 
 /// A clock that is behind by up to this much gives a point the end of its predecessor.
 const CLOCK_SKEW: Duration = Duration::MINUTE;
 /// The most steps of the clock that a point lists. Each costs a search.
 const MAX_CLOCK_STEPS: usize = 100;
-/// The most open incidents of a stream to which a smaller loss adds another, because each keeps a point.
-const MAX_INCIDENTS: usize = 8;
+/// Each point repeats the open incidents. So after this many of one stream, the next one covers all its further small losses.
+const MAX_INCIDENTS: usize = 50;
 
 /// Returns the next point, without the versions of the changed streams.
 pub(super) fn next_point(
     state: &State,
-    (changes, ownership): (&Changes, &Ownership),
-    (began_at, ended_at): (OffsetDateTime, OffsetDateTime),
+    changes: &Changes,
+    ownership: &Ownership,
+    began_at: OffsetDateTime,
+    ended_at: OffsetDateTime,
 ) -> Point {
     let previous = state.newest.as_ref();
     let mut point = Point {
@@ -53,8 +56,9 @@ pub(super) fn next_point(
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         reserved: BTreeMap::new(),
-        lifeboat: lifeboat_archive::release::version(),
+        lifeboat: lifeboat_archive::internal::release::version(),
         inherited: Arc::default(),
+        taken_back: BTreeSet::new(),
     };
     for (stream, record) in &changes.record.streams {
         if let StreamRecord::Failed { reason } = record {
@@ -70,7 +74,7 @@ pub(super) fn next_point(
     }
     if let Some(previous) = previous {
         follow_clock(&mut point, previous, state.pruned.first);
-        carry_over(&mut point, (state, previous), changes);
+        carry_over(&mut point, state, previous, changes);
         add_holds(&mut point, state, previous, changes);
         point.reserved.clone_from(&previous.reserved);
         point.reserved.retain(|stream, _| {
@@ -93,14 +97,14 @@ pub(super) fn next_point(
 }
 
 /// Keeps the failures of the streams that a backup of others has not read, unless it excludes them on purpose. Returns the
-/// sentences that this adds to what the point lacks.
+/// findings that this adds to what the point lacks.
 pub(super) fn keep_failures(
     point: &mut Point,
     previous: &Point,
     changes: &Changes,
     names: &NameFilter,
-) -> Vec<String> {
-    let mut kept = Vec::new();
+) -> Findings {
+    let mut kept = Findings::default();
     for (stream, earlier) in &previous.unconfirmed {
         if let Some(reason) = &earlier.failure
             && matches!(
@@ -110,20 +114,22 @@ pub(super) fn keep_failures(
             && !names.exclude.iter().any(|pattern| pattern.matches(stream))
         {
             point.unconfirmed.insert(stream.clone(), earlier.clone());
-            kept.push(format!(
-                "stream {stream} needs a backup, or --exclude; at its last one: {reason}"
-            ));
+            let text =
+                format!("stream {stream} needs a backup, or --exclude; at its last one: {reason}");
+            point.missing.push(text.clone());
+            kept.push(Finding::new(topics::OUTDATED_STREAM, text).of_stream(stream));
         }
     }
-    point.missing.extend_from_slice(&kept);
     kept
 }
 
 /// Returns the point that adds a stream from the background to the `previous` one, without its version. The stream was read
 /// before the others, so the point does not meet the contract between streams, and says so.
 pub(super) fn point_with_stream(
-    (state, previous): (&State, &Point),
-    (stream, read_at): (&str, OffsetDateTime),
+    state: &State,
+    previous: &Point,
+    stream: &str,
+    read_at: OffsetDateTime,
     changes: &mut Changes,
 ) -> Point {
     let record = &mut changes.record;
@@ -143,7 +149,7 @@ pub(super) fn point_with_stream(
         owner: previous.owner.clone(),
         warning: None,
     };
-    let mut point = next_point(state, (changes, &ownership), (previous.began_at, now(true)));
+    let mut point = next_point(state, changes, &ownership, previous.began_at, now(true));
     let reason = "it was saved in the background, apart from the other streams";
     point
         .missing
@@ -205,16 +211,19 @@ fn classify(loss: &Loss, messages_before: u64, open: &[&Incident]) -> Option<Inc
     if loss.messages > 0 && (loss.is_copy || loss.messages >= messages_before.div_ceil(2)) {
         return Some(IncidentKind::Emptied);
     }
-    let is_largest = open.iter().all(|one| one.lost_messages < loss.messages);
-    let is_loss = loss.messages > 0 || loss.doubtful_messages > 0 || !loss.consumers.is_empty();
-    (is_loss && (open.len() < MAX_INCIDENTS || is_largest)).then_some(IncidentKind::Reduced)
+    let is_covered = open.iter().any(|incident| incident.covers_later_losses);
+    (loss.is_incident() && !is_covered).then_some(IncidentKind::Reduced)
 }
 
 /// Adds the streams of the previous point that still exist, and the incidents of those that have lost something.
-fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &Changes) {
+fn carry_over(point: &mut Point, state: &State, previous: &Point, changes: &Changes) {
     let open = state.pruned.open_incidents(previous);
     for (stream, version) in &previous.streams {
         let (mut incident, mut loss) = (None, Loss::default());
+        let own: Vec<_> = open
+            .iter()
+            .filter(|incident| incident.stream == *stream)
+            .collect();
         let baseline =
             (state.baselines.get(stream)).filter(|_| !stream.starts_with(PLACEMENT_PROBE_PREFIX));
         let messages_before = baseline.map_or(0, |baseline| baseline.live().len());
@@ -224,7 +233,6 @@ fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &
                     incident = Some(IncidentKind::Replaced);
                 }
                 Some(change) => {
-                    let own: Vec<_> = open.iter().filter(|one| one.stream == *stream).collect();
                     loss = change.loss.clone();
                     incident = classify(&loss, messages_before, &own);
                 }
@@ -261,6 +269,9 @@ fn carry_over(point: &mut Point, (state, previous): (&State, &Point), changes: &
                     lost_messages: loss.messages,
                     doubtful_messages: loss.doubtful_messages,
                     lost_consumers: loss.consumers,
+                    follows_edit: loss.follows_edit,
+                    covers_later_losses: kind == IncidentKind::Reduced
+                        && own.len() >= MAX_INCIDENTS,
                 }),
         );
     }

@@ -3,9 +3,9 @@
 use crate::error::{RepositoryError, Result};
 use crate::point::Point;
 use crate::repository::Repository;
-use lifeboat_archive::model::{Identity, Origin};
-use lifeboat_engine::backup::BackupError;
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::{Identity, Origin};
+use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// The accounts of the next point.
 pub(super) struct Ownership {
@@ -26,7 +26,8 @@ impl Repository {
         check_owner(
             &connection.for_backup(),
             newest.as_ref(),
-            (self.location(), false),
+            self.location(),
+            false,
         )
         .await
         .map(drop)
@@ -37,7 +38,8 @@ impl Repository {
 pub(super) async fn check_owner(
     connection: &Connection,
     newest: Option<&Point>,
-    (location, is_adopted): (&str, bool),
+    location: &str,
+    is_adopted: bool,
 ) -> Result<Ownership> {
     let earlier = newest.map(|point| point.owner.clone()).unwrap_or_default();
     let mut origin = connection.origin(&[]).await;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use lifeboat_engine::backup::{
+use lifeboat_engine::internal::backup::{
     AccountProgress, BackupError, BackupSummary, Progress, RestoreSummary,
 };
 

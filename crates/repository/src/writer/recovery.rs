@@ -7,8 +7,9 @@ use crate::error::{Result, unless_damaged};
 use crate::incident::Incident;
 use crate::point::Point;
 use crate::store::Store;
-use lifeboat_engine::backup::{Baseline, Changes, Continuity, StreamChange};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity, StreamChange};
+use lifeboat_engine::internal::jetstream::Connection;
 
 pub(super) struct RecoverySearch<'a> {
     pub(super) connection: &'a Connection,
@@ -22,14 +23,15 @@ impl RecoverySearch<'_> {
         &self,
         changes: &Changes,
         point: &mut Point,
-    ) -> Result<Vec<String>> {
+    ) -> Result<Findings> {
         let previous = self.state.newest.iter();
         let open = Vec::from_iter(
             previous.flat_map(|previous| self.state.pruned.open_incidents(previous)),
         );
 
-        let mut notes = Vec::new();
-        for incident in open {
+        let mut notes = Findings::default();
+        // One point can't show that the stream has recovered from all the losses that an incident covers.
+        for incident in open.into_iter().filter(|open| !open.covers_later_losses) {
             let stream = &incident.stream;
             let Some(change) = changes.streams.get(stream) else {
                 continue;
@@ -37,11 +39,13 @@ impl RecoverySearch<'_> {
             if !self.is_recovered(&incident, change).await? {
                 continue;
             }
-            // The restore has replaced the stream of the outage, which is no further incident.
+            // The restore has replaced the stream of the outage, which is no further incident. But a stream that has kept its
+            // history and lacks other messages now has a loss of its own.
             let is_restore = |other: &Incident| {
                 incident.has_lost_messages()
                     && other.stream == *stream
                     && other.point == point.number
+                    && other.lost_messages == 0
             };
             point
                 .incidents
@@ -51,10 +55,13 @@ impl RecoverySearch<'_> {
                 incident: incident.point,
                 point: point.number,
             });
-            notes.push(format!(
-                "stream {stream} has again what it had at point {}, so that incident is closed",
-                incident.point_before
-            ));
+            notes.add(
+                topics::POINT_NOTE,
+                format!(
+                    "stream {stream} has again what it had at point {}, so that incident is closed",
+                    incident.point_before
+                ),
+            );
         }
         Ok(notes)
     }

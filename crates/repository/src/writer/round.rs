@@ -4,8 +4,10 @@ use time::OffsetDateTime;
 
 use crate::incident::Incident;
 use crate::point::Point;
-use lifeboat_archive::offline::StreamRecord;
-use lifeboat_engine::backup::{Changes, Continuity};
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_engine::internal::backup::{Changes, Continuity};
 
 /// The result of reading an account once.
 #[derive(Debug, Clone)]
@@ -19,17 +21,22 @@ pub struct Round {
     pub began_at: OffsetDateTime,
     /// The incidents that are open, including those of this round.
     pub incidents: Vec<Incident>,
-    /// What the point lacks of the selected streams, with details, in sentences.
-    pub missing: Vec<String>,
-    /// The incidents of this round, and the chains that had to start again, in sentences.
-    pub warnings: Vec<String>,
+    /// What the point lacks, with details.
+    pub missing: Findings,
+    /// What else the round has found, such as new incidents. None of it makes the point incomplete.
+    pub events: Findings,
     /// The streams that the server has sent as a whole.
     pub snapshots: Vec<String>,
-    /// Additional information about the changed streams, in sentences. It does not make the point incomplete.
-    pub notes: Vec<String>,
     /// Whether it has read a stream, or one is being saved in the background and has not failed there. It is also set if no
     /// stream has failed.
     pub has_progress: bool,
+}
+
+impl Round {
+    /// Returns everything that the round has found.
+    pub fn findings(&self) -> Findings {
+        self.events.iter().chain(&self.missing).cloned().collect()
+    }
 }
 
 /// Whether a stream was read, or none has failed.
@@ -39,66 +46,79 @@ pub(super) fn has_read_any(changes: &Changes) -> bool {
         || !records.any(|record| matches!(record, StreamRecord::Failed { .. }))
 }
 
-pub(super) fn warnings_of(point: &Point, changes: &Changes) -> Vec<String> {
-    let incidents = point
-        .incidents
-        .iter()
-        .filter(|incident| incident.point == point.number);
-    let is_recovered = |stream: &String| {
+/// Describes how a point differs from an ordinary one. `open` has the incidents that are open with that point.
+pub(super) fn events_of(point: &Point, open: &[Incident], changes: &Changes) -> Findings {
+    let mut events = Findings::default();
+    for incident in open {
+        let stream = &incident.stream;
+        let change = changes.streams.get(stream);
+        let has_lost = change.is_some_and(|change| change.loss.is_incident());
+        let text = if incident.point == point.number {
+            incident.to_string()
+        } else if incident.covers_later_losses && has_lost {
+            format!(
+                "stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions"
+            )
+        } else {
+            continue;
+        };
+        events.push(Finding::new(topics::INCIDENT, text).of_stream(stream));
+    }
+
+    for (stream, change) in &changes.streams {
         let mut recoveries = point.recoveries.iter();
-        recoveries.any(|recovery| recovery.stream == *stream && recovery.point == point.number)
-    };
-    let returned = changes.streams.iter().filter(|(stream, change)| {
-        change.continuity == Continuity::Returned && !is_recovered(stream)
-    });
-    let returned = returned.map(|(stream, _)| {
-        format!("stream {stream} has messages again that it had removed, as after a restore, and got a full backup")
-    });
-    let unrecorded = changes.streams.iter().filter(|(stream, change)| {
-        (change.loss.messages > 0 || !change.loss.consumers.is_empty())
-            && incidents.clone().all(|one| one.stream != **stream)
-            && !is_recovered(stream)
-    });
-    let unrecorded = unrecorded.map(|(stream, _)| {
-        format!("stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions")
-    });
-    let clock = point.is_clock_step().then(|| {
-        String::from("the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number")
-    });
-    let all = incidents.clone().map(ToString::to_string).chain(returned);
-    all.chain(unrecorded).chain(clock).collect()
+        let is_recovered =
+            recoveries.any(|recovery| recovery.stream == *stream && recovery.point == point.number);
+        if change.continuity == Continuity::Returned && !is_recovered {
+            let text = format!(
+                "stream {stream} has messages again that it had removed, as after a restore, and got a full backup"
+            );
+            events.push(Finding::new(topics::UNUSUAL_POINT, text).of_stream(stream));
+        }
+    }
+    if point.is_clock_step() {
+        events.add(
+            topics::UNUSUAL_POINT,
+            "the clock of this machine is behind the previous point; one of them is wrong, so choose these points by number",
+        );
+    }
+    events
 }
 
 /// Names the streams that are gone before any point has had them. They can't be incidents, which have a point to return to.
-pub(super) fn unsaved_losses(previous: &Point, changes: &Changes) -> Vec<String> {
+pub(super) fn unsaved_losses(previous: &Point, changes: &Changes) -> Findings {
     let gone = previous.unconfirmed.keys().filter(|stream| {
         let record = changes.record.streams.get(*stream);
         !previous.streams.contains_key(*stream)
             && matches!(record, None | Some(StreamRecord::Deleted))
     });
-    gone.map(|stream| format!("stream {stream} was deleted before its first backup had ended; no point has its messages")).collect()
-}
-
-pub(super) fn notes_of(changes: &Changes) -> Vec<String> {
-    let streams = changes.streams.iter();
-    let notes = streams.flat_map(|(stream, change)| {
-        change
-            .notes
-            .iter()
-            .map(move |note| format!("stream {stream}: {note}"))
-    });
-    notes.collect()
-}
-
-pub(super) fn missing_of(point: &Point, changes: &Changes) -> Vec<String> {
-    let mut missing = point.missing.clone();
-    for (stream, change) in &changes.streams {
-        missing.extend(
-            change
-                .missing
-                .iter()
-                .map(|part| format!("stream {stream}: {part}")),
+    gone.map(|stream| {
+        let text = format!(
+            "stream {stream} was deleted before its first backup had ended; no point has its messages"
         );
+        Finding::new(topics::UNSAVED_STREAM_GONE, text).of_stream(stream)
+    })
+    .collect()
+}
+
+pub(super) fn notes_of(changes: &Changes) -> Findings {
+    let mut notes = Findings::default();
+    for (stream, change) in &changes.streams {
+        for note in &change.notes {
+            let text = format!("stream {stream}: {note}");
+            notes.push(Finding::new(topics::POINT_NOTE, text).of_stream(stream));
+        }
+    }
+    notes
+}
+
+pub(super) fn missing_of(point: &Point, changes: &Changes) -> Findings {
+    let mut missing = findings_of(&point.missing, &[]);
+    for (stream, change) in &changes.streams {
+        for part in &change.missing {
+            let text = format!("stream {stream}: {part}");
+            missing.push(Finding::new(topics::INCOMPLETE_BACKUP, text).of_stream(stream));
+        }
     }
     missing
 }

@@ -9,8 +9,8 @@ use super::pace::Pace;
 use super::round::Round;
 use super::stages::Writer;
 use crate::error::{RepositoryError, Result};
-use lifeboat_engine::backup::{AccountProgress, BackupError};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::backup::{AccountProgress, BackupError};
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// How often a point is tried if other writers are faster.
 const MAX_ATTEMPTS: usize = 5;
@@ -73,7 +73,6 @@ impl Writer {
     }
 
     /// Returns when [`Writer::follow`] begins its next round, unless a stream from the background is ready earlier.
-    #[doc(hidden)]
     pub fn next_round(&self) -> Instant {
         self.next_round
     }

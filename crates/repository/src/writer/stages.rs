@@ -11,7 +11,7 @@ use super::job::Job;
 use super::next_point::{differs, keep_failures, next_point, point_with_stream};
 use super::owner::{Ownership, check_owner};
 use super::recovery::RecoverySearch;
-use super::round::{Round, has_read_any, missing_of, notes_of, unsaved_losses, warnings_of};
+use super::round::{Round, events_of, has_read_any, missing_of, notes_of, unsaved_losses};
 use super::state::State;
 use super::upload::upload;
 use crate::document::{self, POINTS};
@@ -21,11 +21,12 @@ use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
 use crate::store::Store;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::backup::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_engine::internal::backup::{
     AccountJob, AccountOptions, AccountProgress, Baseline, Changes, back_up_changes_together,
 };
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_engine::internal::jetstream::Connection;
 
 /// An account without changes gets a point this often, which shows that its writer is alive.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(300);
@@ -42,8 +43,8 @@ pub struct Writer {
     /// The number of rounds that have failed since the last success.
     pub(super) failures: u32,
     pub(super) next_round: Instant,
-    warnings: Vec<String>,
-    notes: Vec<String>,
+    /// What the next round reports, even if it has not found that itself.
+    events: Findings,
     pub(super) background: Background,
     /// Whether the next point may be of another account.
     is_adopting: bool,
@@ -71,8 +72,7 @@ impl Writer {
             state: None,
             failures: 0,
             next_round: Instant::now(),
-            warnings: Vec::new(),
-            notes: Vec::new(),
+            events: Findings::default(),
             background: Background::default(),
             is_adopting: false,
             is_full: false,
@@ -106,7 +106,7 @@ impl Writer {
             state.pruned.update(&repository.store).await?;
         }
         loop {
-            let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
+            let state = State::get(&mut self.state, repository, &mut self.events).await?;
             let Some(((stream, upload), previous)) = self
                 .background
                 .next_upload(state)
@@ -116,8 +116,7 @@ impl Writer {
             };
             let (stream, changes) = (stream.to_owned(), &mut upload.changes);
             adjust(changes, repository, self.allowed_deletions.as_ref());
-            let mut point =
-                point_with_stream((state, previous), (&stream, upload.read_at), changes);
+            let mut point = point_with_stream(state, previous, &stream, upload.read_at, changes);
             let mut pruned = state.pruned.clone();
             pruned.update(&repository.store).await?;
             if pruned.dropped != state.pruned.dropped {
@@ -132,17 +131,20 @@ impl Writer {
                 continue;
             };
             let version = state.version(&stream, change, upload.part.clone());
-            let (warnings, mut notes) = (warnings_of(&point, changes), notes_of(changes));
-            notes.push(format!(
-                "stream {stream} was saved in the background, and point {} has it",
-                point.number
-            ));
+            let mut events = events_of(&point, &pruned.open_incidents(&point), changes);
+            events.extend(notes_of(changes));
+            events.add(
+                topics::POINT_NOTE,
+                format!(
+                    "stream {stream} was saved in the background, and point {} has it",
+                    point.number
+                ),
+            );
             point.versions.insert(stream, version);
             point.added_bytes = upload.bytes;
             self.check_newest(repository).await?;
             self.commit(&repository.store, &point).await?;
-            self.warnings.extend(warnings);
-            self.notes.extend(notes);
+            self.events.extend(events);
         }
     }
 
@@ -172,9 +174,14 @@ impl Writer {
     ) -> Result<Start> {
         let (began, repository) = (Instant::now(), &self.repository.with_patience(is_forced));
         self.prepare(repository).await?;
-        let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
-        let owner = (repository.location(), self.is_adopting);
-        let ownership = check_owner(connection, state.newest.as_ref(), owner).await?;
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        let ownership = check_owner(
+            connection,
+            state.newest.as_ref(),
+            repository.location(),
+            self.is_adopting,
+        )
+        .await?;
         for baseline in state.baselines.values_mut().filter(|_| self.is_full) {
             baseline.request_full_backup();
         }
@@ -219,9 +226,16 @@ impl Writer {
             scratch: _scratch,
         } = start;
         let repository = &self.repository.with_patience(is_forced);
-        let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
-        let mut point = next_point(state, (&changes, &ownership), (began_at, now(true)));
+        if changes
+            .streams
+            .values()
+            .any(|change| change.loss.is_incident())
+        {
+            state.read_acceptances(&repository.store).await?;
+        }
+        let mut point = next_point(state, &changes, &ownership, began_at, now(true));
         let search = RecoverySearch {
             connection,
             store: &repository.store,
@@ -229,16 +243,12 @@ impl Writer {
         };
         let mut notes = Box::pin(search.close_incidents(&changes, &mut point)).await?;
         notes.extend(notes_of(&changes));
-        let missing = missing_of(&point, &changes);
-        let mut warnings = warnings_of(&point, &changes);
+        let mut missing = missing_of(&point, &changes);
+        let mut events = events_of(&point, &state.pruned.open_incidents(&point), &changes);
         if let Some(previous) = &state.newest {
-            notes.extend(keep_failures(
-                &mut point,
-                previous,
-                &changes,
-                &self.options.names,
-            ));
-            warnings.extend(unsaved_losses(previous, &changes));
+            let names = &self.options.names;
+            missing.extend(keep_failures(&mut point, previous, &changes, names));
+            events.extend(unsaved_losses(previous, &changes));
         }
         for stream in self.background.queued().filter(|_| !is_forced) {
             point.reserved.entry(stream.clone()).or_insert(point.number);
@@ -251,12 +261,13 @@ impl Writer {
         if is_new {
             let is_patient = is_forced || began.elapsed() > LONG_ROUND;
             self.store(&changes, &mut point, is_patient).await?;
-            self.warnings.extend(ownership.warning);
-            self.warnings.extend(warnings);
+            self.events
+                .add_all(topics::UNUSUAL_POINT, ownership.warning);
+            self.events.extend(events);
         }
         (self.is_adopting, self.is_full) = (false, false);
         self.start_jobs(connection);
-        self.notes.extend(self.state.iter().flat_map(State::notes));
+        notes.add_all(topics::POINT_NOTE, self.state.iter().flat_map(State::notes));
         let snapshots = changes.streams.iter().filter(|(_, one)| one.is_snapshot);
         let point = current.unwrap_or(point);
         let incidents = self.open_incidents(&point).await?;
@@ -264,12 +275,14 @@ impl Writer {
             has_progress: has_read_any(&changes) || self.background.is_working(),
             missing,
             incidents,
-            warnings: std::mem::take(&mut self.warnings),
+            events: std::mem::take(&mut self.events)
+                .into_iter()
+                .chain(notes)
+                .collect(),
             point,
             is_new,
             began_at,
             snapshots: snapshots.map(|(stream, _)| stream.clone()).collect(),
-            notes: [std::mem::take(&mut self.notes), notes].concat(),
         })
     }
 
@@ -281,7 +294,7 @@ impl Writer {
     ) -> Result<()> {
         let repository = &self.repository.with_patience(is_patient);
         self.check_newest(repository).await?;
-        let state = State::get(&mut self.state, repository, &mut self.warnings).await?;
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
         upload(repository, state, changes, point).await?;
         self.commit(&repository.store, point).await
     }

@@ -14,8 +14,9 @@ use crate::part::PartId;
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::Sequences;
-use lifeboat_engine::backup::{Baseline, Continuity, StreamChange};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_engine::internal::backup::{Baseline, Continuity, StreamChange};
 
 /// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
 const MAX_PARTS: usize = 20_000;
@@ -90,24 +91,28 @@ impl State {
     pub(super) async fn get<'a>(
         known: &'a mut Option<Self>,
         repository: &Repository,
-        warnings: &mut Vec<String>,
+        findings: &mut Findings,
     ) -> Result<&'a mut Self> {
         Ok(match known {
             Some(state) => state,
-            unread => unread.insert(Box::pin(Self::read(repository, warnings)).await?),
+            unread => unread.insert(Box::pin(Self::read(repository, findings)).await?),
         })
     }
 
-    /// Reads the state. A stream whose chain is broken gets a full backup, and a sentence in `warnings`.
-    async fn read(repository: &Repository, warnings: &mut Vec<String>) -> Result<Self> {
+    /// Reads the state. A stream whose chain is broken gets a full backup, and a finding.
+    async fn read(repository: &Repository, findings: &mut Findings) -> Result<Self> {
         if repository.repair_settings().await? {
-            warnings.push(String::from(
+            findings.add(
+                topics::REPOSITORY_DAMAGED,
                 "something has deleted the repository or a part of it; it is created again",
-            ));
+            );
         }
         let (catalog, store) = (repository.catalog().await?, &repository.store);
         let newest = unless_damaged(catalog.newest_undamaged().await)?.unwrap_or_else(|error| {
-            warnings.push(format!("all streams get a full backup: {error}"));
+            findings.add(
+                topics::REPOSITORY_DAMAGED,
+                format!("all streams get a full backup: {error}"),
+            );
             None
         });
         let (mut baselines, mut chains) = (BTreeMap::new(), BTreeMap::new());
@@ -131,7 +136,8 @@ impl State {
                 None => Default::default(),
             };
             let mut parts = unless_damaged(parts)?.unwrap_or_else(|error| {
-                warnings.push(format!("stream {stream} gets a full backup: {error}"));
+                let text = format!("stream {stream} gets a full backup: {error}");
+                findings.push(Finding::new(topics::REPOSITORY_DAMAGED, text).of_stream(stream));
                 Vec::new()
             });
             // A part with a reserved number can get its point while a prune drops that number.
@@ -158,6 +164,16 @@ impl State {
             baselines,
             chains,
         })
+    }
+
+    /// Reads what users have accepted since the last point. A dropped stream is left to the next commit, which reads the state again.
+    pub(super) async fn read_acceptances(&mut self, store: &Store) -> Result<()> {
+        let mut pruned = self.pruned.clone();
+        pruned.update(store).await?;
+        if pruned.dropped == self.pruned.dropped {
+            self.pruned = pruned;
+        }
+        Ok(())
     }
 
     /// Names the streams of the newest point that the current keys alone may not restore.

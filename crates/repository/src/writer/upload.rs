@@ -7,7 +7,7 @@ use crate::error::{RepositoryError, Result};
 use crate::part;
 use crate::point::Point;
 use crate::repository::Repository;
-use lifeboat_engine::backup::Changes;
+use lifeboat_engine::internal::backup::Changes;
 
 /// The number of parts that are uploaded at the same time.
 const PARALLEL_UPLOADS: usize = 4;
@@ -21,11 +21,11 @@ pub(super) async fn upload(
 ) -> Result<()> {
     let number = point.number;
     let uploads = changes.streams.iter().map(|(stream, change)| async move {
-        let backup = (&*change.directory, &change.added);
         let (name, bytes) = part::upload(
             &repository.store,
-            (stream, number),
-            backup,
+            stream,
+            number,
+            change,
             &repository.recipients,
         )
         .await?;

@@ -19,7 +19,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use self::throttle::ServerProcess;
@@ -27,6 +27,7 @@ use self::throttle::Throttle;
 use crate::capability::Capability;
 use crate::error::{Error, Result, io_error};
 use crate::wait::{Probe, until};
+use parking_lot::Mutex;
 
 /// The size of a disk without one. Its image only occupies what was written.
 const DEFAULT_BYTES: u64 = 16 << 30;
@@ -73,11 +74,8 @@ pub(crate) fn check_permission(capability: Capability) -> std::result::Result<()
 }
 
 fn find_mkfs() -> Option<PathBuf> {
-    let search = std::env::var_os("PATH").unwrap_or_default();
-    let system = ["/usr/sbin", "/sbin"].map(PathBuf::from);
-    let directories = system.into_iter().chain(std::env::split_paths(&search));
-    let mut programs = directories.map(|directory| directory.join("mkfs.ext4"));
-    programs.find(|program| program.is_file())
+    let programs = ["/usr/sbin/mkfs.ext4", "/sbin/mkfs.ext4", "mkfs.ext4"];
+    programs.iter().find_map(|name| which::which(name).ok())
 }
 
 /// What becomes of the data that was written and not synced when a disk stops working.
@@ -136,17 +134,17 @@ impl BlockDisk {
     }
 
     pub(crate) fn has_failed(&self) -> bool {
-        self.state().has_failed
+        self.state.lock().has_failed
     }
 
     pub(crate) fn is_slow(&self) -> bool {
-        self.state().throttle.is_some()
+        self.state.lock().throttle.is_some()
     }
 
     /// Writes everything to the device. A slow disk does that at each write, and a failed one has nothing to write.
     pub(crate) async fn sync(self: Arc<Self>) -> Result<()> {
         blocking("syncing a disk", move || {
-            let state = self.state();
+            let state = self.state.lock();
             if state.has_failed || state.throttle.is_some() {
                 return Ok(());
             }
@@ -159,7 +157,7 @@ impl BlockDisk {
     pub(crate) async fn fail(self: Arc<Self>, unsynced: Unsynced) -> Result<()> {
         blocking("shutting down a file system", move || {
             self.speed_up()?;
-            let mut state = self.state();
+            let mut state = self.state.lock();
             if !state.has_failed {
                 linux::shut_down(&self.root(&state)?, unsynced == Unsynced::Saved)?;
                 state.has_failed = true;
@@ -173,7 +171,7 @@ impl BlockDisk {
     pub(crate) async fn slow_down(self: Arc<Self>, server: ServerProcess, rate: u64) -> Result<()> {
         blocking("slowing down a disk", move || {
             self.speed_up()?;
-            let mut state = self.state();
+            let mut state = self.state.lock();
             let root = self.root(&state)?;
             // Otherwise, the page cache would hide the limit for minutes.
             linux::set_synchronous(&root, true)?;
@@ -191,7 +189,7 @@ impl BlockDisk {
 
     /// Ends [`Self::slow_down`]. A server that waits for its disk can neither freeze nor exit.
     pub(crate) fn speed_up(&self) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         match state.throttle.take() {
             Some(throttle) => {
                 drop(throttle);
@@ -205,7 +203,7 @@ impl BlockDisk {
     pub(crate) async fn mount_again(self: Arc<Self>) -> Result<()> {
         let disk = Arc::clone(&self);
         let unmount = move || {
-            disk.state().mount = None;
+            disk.state.lock().mount = None;
             Ok(())
         };
         blocking("unmounting a disk", unmount).await?;
@@ -219,7 +217,7 @@ impl BlockDisk {
         let what = format!("the release of {}", self.path.display());
         (released.await).map_err(|timed_out| Error::timed_out(what, timed_out))?;
         blocking("mounting a disk again", move || {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.mount = Some(linux::mount(&self.path)?);
             state.has_failed = false;
             Ok(())
@@ -231,17 +229,12 @@ impl BlockDisk {
         let mount = state.mount.as_ref().ok_or(io::ErrorKind::NotFound)?;
         linux::open_root(mount, &self.device)
     }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        // No statement leaves the state half-changed, so it is valid after a panic too.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for BlockDisk {
     fn drop(&mut self) {
         // Without this, the last unmount would write all data to an image that is deleted next.
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.throttle = None;
         let _stopped = (self.root(&state)).and_then(|root| linux::shut_down(&root, false));
     }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 
 use super::context::ClusterContext;
 use super::engine::{Engine, engine_runtime};
@@ -75,13 +76,8 @@ impl ContainerHost {
         })
     }
 
-    fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeKey, Arc<NodeContainer>>> {
-        // No statement leaves the map half-changed, so it is valid after a panic too.
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn node(&self, key: NodeKey) -> Arc<NodeContainer> {
-        let mut nodes = self.nodes();
+        let mut nodes = self.nodes.lock();
         let create = || Arc::new(NodeContainer::new(Arc::clone(&self.context), key));
         Arc::clone(nodes.entry(key).or_insert_with(create))
     }
@@ -248,19 +244,15 @@ impl Host for ContainerHost {
     }
 
     fn keep_artifacts(&self, directory: &Path) {
-        let mut artifacts = self
-            .artifacts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut artifacts = self.artifacts.lock();
         *artifacts = Some(directory.to_owned());
     }
 }
 
 impl Drop for ContainerHost {
     fn drop(&mut self) {
-        let nodes = std::mem::take(&mut *self.nodes());
-        let artifacts = self.artifacts.get_mut();
-        let artifacts = artifacts.unwrap_or_else(PoisonError::into_inner).take();
+        let nodes = std::mem::take(&mut *self.nodes.lock());
+        let artifacts = self.artifacts.get_mut().take();
         self.cleanup.run(async move {
             for (key, node) in nodes {
                 let _ended = node.block_disk().await.map(|disk| disk.speed_up());

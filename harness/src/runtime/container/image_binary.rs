@@ -28,7 +28,6 @@ const DIRECTORIES: [&str; 5] = [
 ];
 
 /// Writes the `nats-server` of an image to a new file. Pulls the image if the engine does not have it.
-#[doc(hidden)]
 pub async fn copy_server_of_image(reference: &str, to: &Path) -> Result<()> {
     let engine = Engine::connect().await?;
     let docker = engine.docker().clone();

@@ -1,6 +1,6 @@
 //! Starts the server of a node in a container, and waits until it listens.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
 use super::archive::ArchiveBuilder;
+use super::client::shares_loopback;
 use super::engine::failed;
 use super::node::{ContainerState, NodeContainer, STORE};
 use super::volume::{MOUNT_POINT, Volume, remove_container, upload};
@@ -146,6 +147,9 @@ impl NodeContainer {
             .with_host_config_modifier(move |host| {
                 // By default, testcontainers publishes all ports that the image exposes.
                 host.publish_all_ports = Some(false);
+                if shares_loopback() {
+                    host.port_bindings.iter_mut().for_each(bind_to_loopback);
+                }
                 host.memory = memory;
                 host.memory_swap = memory;
             })
@@ -229,6 +233,10 @@ impl NodeContainer {
         let address_of = async |port: u16| {
             let published = published_port(&ports, port)
                 .ok_or_else(|| failed(what())(format!("port {port} is not published")))?;
+            if shares_loopback() {
+                // `localhost` can resolve to ::1.
+                return Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, published)));
+            }
             let address = format!("{host}:{published}");
             let mut resolved = tokio::net::lookup_host(address)
                 .await
@@ -242,6 +250,13 @@ impl NodeContainer {
             cluster: None,
             monitor: address_of(MONITOR_PORT).await?,
         })
+    }
+}
+
+/// The engine publishes ports on all interfaces by default, and the monitoring port has no login.
+fn bind_to_loopback(ports: &mut PortMap) {
+    for binding in ports.values_mut().flatten().flatten() {
+        binding.host_ip = Some(Ipv4Addr::LOCALHOST.to_string());
     }
 }
 

@@ -7,10 +7,10 @@
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ctor::ctor;
+use parking_lot::Mutex;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::client::docker_client;
@@ -39,7 +39,7 @@ pub(super) struct Registration(());
 
 /// Registers a cluster with the watchdog, and starts the watchdog if it does not run.
 pub(super) fn register(owner: &Owner) -> Result<Registration> {
-    let mut watchdog = WATCHDOG.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut watchdog = WATCHDOG.lock();
     let (child, clusters) = &mut *watchdog;
     let is_running = |child: &mut Child| matches!(child.try_wait(), Ok(None));
     if !child.as_mut().is_some_and(is_running) {
@@ -57,7 +57,7 @@ pub(super) fn register(owner: &Owner) -> Result<Registration> {
 impl Registration {
     /// Removes the registration, because all resources of the cluster have been removed.
     pub(super) fn remove(self) {
-        let mut watchdog = WATCHDOG.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watchdog = WATCHDOG.lock();
         let (child, clusters) = &mut *watchdog;
         *clusters = clusters.saturating_sub(1);
         if let Some(child) = child {

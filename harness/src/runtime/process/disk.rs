@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::error::{Result, io_error};
@@ -70,12 +71,12 @@ impl Disks {
     }
 
     pub(super) fn block_disk(&self, at: &Path) -> Option<Arc<BlockDisk>> {
-        self.state().disks.get(at).cloned().flatten()
+        self.state.lock().disks.get(at).cloned().flatten()
     }
 
     /// Converts a path in the namespace of the servers to one that this process can use.
     pub(super) fn local_path(&self, path: &Path) -> PathBuf {
-        match &self.state().root {
+        match &self.state.lock().root {
             Some(root) => root.join(path.strip_prefix("/").unwrap_or(path)),
             None => path.to_owned(),
         }
@@ -83,7 +84,7 @@ impl Disks {
 
     /// Mounts a new disk at a directory, unless it has one or nodes have none.
     pub(super) async fn mount(&self, at: &Path) -> Result<()> {
-        if !self.exist() || self.state().disks.contains_key(at) {
+        if !self.exist() || self.state.lock().disks.contains_key(at) {
             return Ok(());
         }
         fs::create_dir_all(at).map_err(io_error(format!("creating {}", at.display())))?;
@@ -100,7 +101,7 @@ impl Disks {
                 Some(disk)
             }
         };
-        self.state().disks.insert(at.to_owned(), disk);
+        self.state.lock().disks.insert(at.to_owned(), disk);
         Ok(())
     }
 
@@ -115,7 +116,7 @@ impl Disks {
         let Some(disk) = self.block_disk(at).filter(|disk| disk.has_failed()) else {
             return Ok(());
         };
-        let is_read_only = self.state().read_only.contains(store);
+        let is_read_only = self.state.lock().read_only.contains(store);
         self.set_read_only(store, false).await?;
         // The disk stays in the list, so that no empty one takes its place after an error.
         self.unmount_path(at).await?;
@@ -126,11 +127,11 @@ impl Disks {
 
     /// Unmounts a disk, which deletes its content.
     pub(super) async fn unmount(&self, at: &Path) -> Result<()> {
-        if !self.state().disks.contains_key(at) {
+        if !self.state.lock().disks.contains_key(at) {
             return Ok(());
         }
         self.unmount_path(at).await?;
-        self.state().disks.remove(at);
+        self.state.lock().disks.remove(at);
         Ok(())
     }
 
@@ -142,7 +143,7 @@ impl Disks {
 
     /// Makes a store read-only or writable for servers that are started later.
     pub(super) async fn set_read_only(&self, store: &Path, read_only: bool) -> Result<()> {
-        if self.state().read_only.contains(store) == read_only {
+        if self.state.lock().read_only.contains(store) == read_only {
             return Ok(());
         }
         let path = store.to_owned();
@@ -155,7 +156,7 @@ impl Disks {
         };
         self.run_mount("changing the mount of", store, change)
             .await?;
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if read_only {
             state.read_only.insert(store.to_owned());
         } else {
@@ -166,7 +167,7 @@ impl Disks {
 
     /// Fills up a disk with a file.
     pub(super) fn fill(&self, disk: &Path) -> Result<()> {
-        if !self.state().disks.contains_key(disk) {
+        if !self.state.lock().disks.contains_key(disk) {
             // Without the mount, this would fill up the disk of the machine.
             let wiped = io::Error::new(io::ErrorKind::NotFound, "the disk was wiped");
             return Err(io_error(format!("filling {}", disk.display()))(wiped));
@@ -193,11 +194,6 @@ impl Disks {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        // No statement leaves the state half-changed, so it is valid after a panic too.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Runs a mount operation on the thread that forks the servers. The first call creates the mount namespace.
     async fn run_mount(
         &self,
@@ -205,7 +201,7 @@ impl Disks {
         path: &Path,
         change: impl FnOnce() -> io::Result<()> + Send + 'static,
     ) -> Result<()> {
-        let has_namespace = self.state().root.is_some();
+        let has_namespace = self.state.lock().root.is_some();
         let changed = self.thread.spawn(async move {
             let root = if has_namespace {
                 None
@@ -221,7 +217,7 @@ impl Disks {
             .flatten()
             .map_err(io_error(format!("{doing} {}", path.display())))?;
         if let Some(root) = root {
-            self.state().root = Some(root);
+            self.state.lock().root = Some(root);
         }
         Ok(())
     }

@@ -3,8 +3,8 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
 
 use super::ProcessHost;
 use super::server::{read_ports, server_command};
@@ -83,7 +83,7 @@ impl ProcessHost {
         let variables = cluster.server_variables;
         let spawned = self.thread.spawn(async move {
             // The guard of a cancelled start can't kill a server that starts later.
-            let mut children = children.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut children = children.lock();
             if is_cancelled.load(Ordering::Relaxed) {
                 return Err(io::ErrorKind::Interrupted.into());
             }

@@ -11,11 +11,12 @@ use std::io::ErrorKind::{NotADirectory, NotFound};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::process::Child;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Pid, Signal as OsSignal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::runtime::Handle;
 
@@ -84,8 +85,7 @@ impl ProcessHost {
     }
 
     fn children(&self) -> MutexGuard<'_, BTreeMap<NodeKey, Child>> {
-        // No statement leaves the map half-changed, so it is valid after a panic too.
-        self.children.lock().unwrap_or_else(PoisonError::into_inner)
+        self.children.lock()
     }
 
     /// Sends a signal to a server. Returns its process ID, or `None` if it has exited.

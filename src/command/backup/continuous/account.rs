@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use lifeboat_repository::{PruneOptions, Repository, RepositoryError, Round, Writer};
+use lifeboat_repository::internal::{PruneOptions, Repository, RepositoryError, Round, Writer};
 use tokio::sync::watch;
 
 use super::link::Link;
-use super::service::{Continuous, report_new_notes};
-use crate::command::backup::round_output::report_warnings;
-use crate::command::output::report_missing;
+use super::service::{Continuous, PruneReport};
+use crate::command::conclusion::Conclusion;
 use crate::command::repo::cut_off;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, prune_text, round_json, round_text};
 use crate::ui;
-use lifeboat_engine::backup::BackupError;
+use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_engine::internal::backup::BackupError;
 
 impl Continuous<'_> {
     /// Ends if a later release has changed the repository, if it begins with the wrong account, or if it gives up.
@@ -33,7 +33,10 @@ impl Continuous<'_> {
             let mut options = PruneOptions::default();
             options.keep_since = cut_off(&repository, keep).await?;
             let summary = repository.prune(&options).await?;
-            Ok((!summary.removed.is_empty()).then(|| prune_text(&summary, &options)))
+            Ok(PruneReport {
+                text: (!summary.removed.is_empty()).then(|| prune_text(&summary, &options)),
+                findings: summary.findings,
+            })
         };
         self.serve(
             repository.clone(),
@@ -69,7 +72,8 @@ impl Continuous<'_> {
             match round.map_err(Failure::from) {
                 Ok(round) => {
                     self.report_round(&round, &mut noted);
-                    let stall = (!round.has_progress).then(|| round.missing.join("; "));
+                    let stall = (!round.has_progress)
+                        .then(|| round.missing.texts(Kind::Incomplete).join("; "));
                     status.send_modify(|status| status.record_round(round));
                     if let Some(Err(failure)) =
                         stall.map(|reason| self.check_stall(&reason, status))
@@ -93,16 +97,18 @@ impl Continuous<'_> {
     }
 
     fn report_round(&self, round: &Round, noted: &mut BTreeSet<String>) {
+        let findings = round.findings();
         if round.is_new {
-            let line = match self.as_json {
-                true => round_json(round).to_string(),
-                false => round_text(round),
+            let line = if self.as_json {
+                Conclusion::new(&findings, self.allowances)
+                    .add_to(round_json(round))
+                    .to_string()
+            } else {
+                round_text(round)
             };
             // A full disk for the log must not end the backups.
             let _written = ui::print(&line);
-            report_missing(&round.missing);
         }
-        report_new_notes(&round.notes, noted);
-        report_warnings(&round.warnings);
+        self.conclude_round(findings, round.is_new, noted);
     }
 }

@@ -9,4 +9,4 @@ mod system;
 
 pub(super) use link::Link;
 pub(super) use listener::Listener;
-pub(super) use service::Continuous;
+pub(super) use service::{Continuous, LastRound};

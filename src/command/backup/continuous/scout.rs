@@ -3,8 +3,8 @@
 use futures_util::future::BoxFuture;
 
 use crate::command::Failure;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::jetstream::{Connection, ServerComparison};
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_engine::internal::jetstream::{Connection, ServerComparison};
 
 pub(super) type Opening = BoxFuture<'static, Result<Connection, Failure>>;
 

@@ -10,11 +10,13 @@ use tokio::sync::watch;
 use super::listener::Listener;
 use crate::cli::ToRepo;
 use crate::command::backup::round_output::write_metrics;
-use crate::command::output::report_notes;
+use crate::command::conclusion::Conclusion;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{Target, WriterStatus};
 use crate::ui;
+use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_engine::internal::backup::BackupError;
 
 /// How often the metrics are written while no round ends, so that the age in them grows.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,15 +32,41 @@ pub(crate) struct Continuous<'a> {
     pub(crate) interval: Duration,
     pub(crate) as_json: bool,
     pub(crate) listener: Option<Listener>,
+    pub(crate) allowances: &'a Allowances,
+    pub(crate) last_round: &'a LastRound,
+}
+
+/// The exit code of the last round, with which a signal ends a continuous backup.
+#[derive(Default)]
+pub(crate) struct LastRound(watch::Sender<Option<Exit>>);
+
+impl LastRound {
+    /// Without a round, the backup was interrupted like any other.
+    pub(crate) fn outcome(&self) -> Outcome {
+        self.0
+            .borrow()
+            .ok_or_else(|| BackupError::Interrupted.into())
+    }
+
+    fn record(&self, exit: Exit) {
+        self.0.send_replace(Some(exit));
+    }
+}
+
+/// What an automatic prune has to say.
+pub(super) struct PruneReport {
+    /// Not set if it has removed nothing.
+    pub(super) text: Option<String>,
+    pub(super) findings: Findings,
 }
 
 impl Continuous<'_> {
-    /// Runs until the rounds fail. A prune returns its output, if it has removed something.
+    /// Runs until the rounds fail.
     pub(super) async fn serve<T: Target>(
         &self,
         repository: T,
         rounds: impl AsyncFnOnce(&watch::Sender<WriterStatus<T>>) -> Failure,
-        prune: impl AsyncFn(Duration) -> Result<Option<String>, Failure>,
+        prune: impl AsyncFn(Duration) -> Result<PruneReport, Failure>,
     ) -> Outcome {
         let (status, statuses) = watch::channel(WriterStatus::new(repository));
         let serving = async {
@@ -55,12 +83,35 @@ impl Continuous<'_> {
         }
     }
 
+    /// Prints the findings of a round, apart from those that earlier rounds have printed.
+    pub(super) fn conclude_round(
+        &self,
+        mut findings: Findings,
+        is_new: bool,
+        noted: &mut BTreeSet<String>,
+    ) {
+        self.last_round
+            .record(Conclusion::new(&findings, self.allowances).exit());
+        if noted.len() > MAX_NOTES {
+            noted.clear();
+        }
+        findings.retain(|finding| match finding.kind() {
+            Kind::Information if finding.topic == topics::POINT_NOTE => {
+                noted.insert(without_counts(&finding.text))
+            }
+            Kind::Incomplete => is_new,
+            Kind::Information | Kind::Unchecked | Kind::Loss | Kind::Harm | Kind::Obstacle => true,
+        });
+        Conclusion::new(&findings, self.allowances).report();
+    }
+
     /// Reports why no point was added. Returns the failure if it is time to give up.
     pub(super) fn record_failure(
         &self,
         failure: &Failure,
         status: &watch::Sender<WriterStatus<impl Target>>,
     ) -> Result<(), Failure> {
+        self.last_round.record(failure.exit);
         self.check_stall(&failure.to_string(), status)?;
         ui::status(&format!("warning: no point was added: {failure}"));
         status.send_modify(|status| status.record_failure(failure.to_string()));
@@ -85,7 +136,7 @@ impl Continuous<'_> {
     /// Prunes beside the rounds, and only after one has succeeded.
     async fn prune(
         &self,
-        prune: impl AsyncFn(Duration) -> Result<Option<String>, Failure>,
+        prune: impl AsyncFn(Duration) -> Result<PruneReport, Failure>,
         status: &watch::Sender<WriterStatus<impl Target>>,
     ) -> Outcome {
         let Some(keep) = self.to.keep else {
@@ -99,11 +150,17 @@ impl Continuous<'_> {
                 .await)
                 .is_ok();
             let pruned = Box::pin(prune(keep)).await;
-            match &pruned {
-                Ok(text) => text.iter().for_each(|text| ui::status(text)),
-                Err(error) => ui::status(&format!("warning: the prune has failed: {error}")),
-            }
-            status.send_modify(|status| status.failed_prunes += u64::from(pruned.is_err()));
+            let exit = match &pruned {
+                Ok(report) => {
+                    report.text.iter().for_each(|text| ui::status(text));
+                    Conclusion::new(&report.findings, self.allowances).report()
+                }
+                Err(failure) => {
+                    ui::status(&format!("warning: the prune has failed: {failure}"));
+                    failure.exit
+                }
+            };
+            status.send_modify(|status| status.failed_prunes += u64::from(exit != Exit::Done));
             pause_for((keep / PRUNES_PER_KEEP).min(MAX_PRUNE_INTERVAL)).await;
         }
     }
@@ -124,18 +181,8 @@ async fn write_metrics_file(
     }
 }
 
-/// Prints the notes that are not `noted` yet.
-pub(super) fn report_new_notes(notes: &[String], noted: &mut BTreeSet<String>) {
-    if noted.len() > MAX_NOTES {
-        noted.clear();
-    }
-    // Most notes return in every round, with other counts.
-    let without_counts = |note: &str| {
-        let words = note.split(' ').filter(|word| word.parse::<u64>().is_err());
-        words.collect::<String>()
-    };
-    let new = notes
-        .iter()
-        .filter(|note| noted.insert(without_counts(note)));
-    report_notes(&new.cloned().collect::<Vec<_>>());
+/// Most notes return in every round, with other counts.
+fn without_counts(note: &str) -> String {
+    let words = note.split(' ').filter(|word| word.parse::<u64>().is_err());
+    words.collect()
 }

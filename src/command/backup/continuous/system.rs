@@ -3,20 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use lifeboat_repository::{RepositoryError, SystemRepository, SystemRound, SystemWriter};
+use lifeboat_repository::internal::{RepositoryError, SystemRepository, SystemRound, SystemWriter};
 use lifeboat_wait::pause_for;
 use tokio::sync::watch;
 
-use super::service::{Continuous, report_new_notes};
+use super::service::{Continuous, PruneReport};
 use crate::cli::SystemConnect;
-use crate::command::backup::round_output::report_warnings;
-use crate::command::output::report_missing;
+use crate::command::conclusion::Conclusion;
 use crate::command::repo::prune_system;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{Target as _, WriterStatus, system_round_json, system_round_text};
 use crate::ui;
-use lifeboat_engine::system::Logins;
+use lifeboat_engine::internal::system::Logins;
 
 /// The least time between two logins of the system account, which each round needs.
 const LOGIN_PAUSE: Duration = Duration::from_secs(1);
@@ -36,12 +35,12 @@ impl Continuous<'_> {
             humantime::format_duration(self.interval.max(LOGIN_PAUSE))
         ));
         let prune = async |keep| {
-            let mut pruned =
-                prune_system(repository, Some(keep), None, &Default::default()).await?;
-            pruned.failure.take().map_or(
-                Ok((pruned.points > 0).then(|| pruned.lines.join("\n"))),
-                Err,
-            )
+            let pruned = prune_system(repository, Some(keep), None, &Default::default()).await?;
+            let report = PruneReport {
+                text: (pruned.points > 0).then(|| pruned.lines.join("\n")),
+                findings: pruned.findings,
+            };
+            pruned.failure.map_or(Ok(report), Err)
         };
         self.serve(
             repository.clone(),
@@ -101,19 +100,21 @@ impl Continuous<'_> {
         noted: &mut BTreeSet<String>,
         status: &Status,
     ) -> Result<(), Failure> {
+        let findings = round.findings();
         if round.is_new {
             let line = if self.as_json {
-                system_round_json(&round).to_string()
+                Conclusion::new(&findings, self.allowances)
+                    .add_to(system_round_json(&round))
+                    .to_string()
             } else {
                 system_round_text(&round)
             };
             // A full disk for the log must not end the backups.
             let _written = ui::print(&line);
-            report_missing(&round.missing());
         }
-        report_new_notes(&round.notes(), noted);
-        report_warnings(&round.warnings());
-        let stall = (!SystemRepository::has_progress(&round)).then(|| round.missing().join("; "));
+        self.conclude_round(findings, round.is_new, noted);
+        let stall = (!SystemRepository::has_progress(&round))
+            .then(|| SystemRepository::missing(&round).join("; "));
         status.send_modify(|status| status.record_round(round));
         stall.map_or(Ok(()), |reason| self.check_stall(&reason, status))
     }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use lifeboat_drill::access::{Access, Account, User, account_of_login, read_jwt};
-use lifeboat_engine::jetstream::{
+use lifeboat_drill::internal::access::{Access, Account, User, account_of_login, read_jwt};
+use lifeboat_engine::internal::jetstream::{
     ConnectSettings, KeyFile, Login, context_names, read_context, selected_context,
 };
 use toml::{Table, Value};

@@ -6,16 +6,19 @@ pub(super) mod files;
 use std::path::Path;
 use std::sync::Arc;
 
-use lifeboat_archive::model::NameFilter;
-use lifeboat_engine::config_files::{SaveOptions, read_all, save};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::finding::{Allowances, Findings};
+use lifeboat_engine::internal::config_files::{SaveOptions, read_all, save};
+use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use semver::Version;
 
 use super::scenarios::find_binary;
 use crate::cli::{DrillInit, ServerArgs};
-use crate::command::output::{report_missing, report_notes};
+use crate::command::conclusion::Conclusion;
+use crate::command::interrupt::run_on_own_thread;
+use crate::command::output::report_notes;
 use crate::command::paths::{cannot, relative, save_pipes};
 use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
@@ -28,12 +31,19 @@ use crate::ui;
 use access::{LiveAccount, discover_access};
 use files::{NewDirectory, STREAMS, create, write};
 
-pub(crate) async fn run(mut options: DrillInit) -> Outcome {
+pub(crate) async fn run(options: DrillInit) -> Outcome {
     let streams = quote_path(&options.directory.join(STREAMS));
     let advice = format!(
         "name a new directory, or refresh the definitions: remove {streams}, and run `lifeboat config save {streams}`"
     );
-    let directory = NewDirectory::create(&options.directory, &advice)?;
+    let path = options.directory.clone();
+    let directory = NewDirectory::create(&path, &advice)?;
+    let exit = run_on_own_thread(move || write_drills(options)).await?;
+    directory.keep();
+    Ok(exit)
+}
+
+async fn write_drills(mut options: DrillInit) -> Outcome {
     let path = &options.directory;
     save_pipes(&mut options.definitions, path)?;
     let requested = options.server_version.as_deref().map(choose_version);
@@ -44,12 +54,12 @@ pub(crate) async fn run(mut options: DrillInit) -> Outcome {
         // An error of the drills would name the paths as seen from their directory.
         read_all(&options.definitions).map_err(|error| Failure::new(Exit::Usage, error))?;
     }
-    let mut missing = Vec::new();
+    let mut findings = Findings::default();
     let mut live = None;
     let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
     if definitions.is_empty() && (names_system || options.helm_chart.is_none()) {
         let connection = connect::open(&options.connect).await?;
-        missing = save_definitions(&connection, path, NameFilter::from(&options.names)).await?;
+        findings = save_definitions(&connection, path, NameFilter::from(&options.names)).await?;
         version = version.or(connection.server_version());
         live = Some(LiveAccount {
             settings: connect::settings(&options.connect)?,
@@ -83,20 +93,19 @@ pub(crate) async fn run(mut options: DrillInit) -> Outcome {
                 .to_owned(),
         );
     }
-    directory.keep();
     ui::print(&lines.join("\n"))?;
     ui::status(&format!(
         "\nRun them, then replace the scripts with your own:\n  lifeboat {command}\nBefore an upgrade of nats-server, run `lifeboat qualify`."
     ));
-    Ok(report_missing(&missing))
+    Ok(Conclusion::new(&findings, &Allowances::default()).report())
 }
 
-/// Saves the definitions of a live system below a directory. Returns what they lack.
+/// Saves the definitions of a live system below a directory. Returns what was not saved.
 pub(super) async fn save_definitions(
     connection: &Connection,
     path: &Path,
     names: NameFilter,
-) -> Result<Vec<String>, Failure> {
+) -> Result<Findings, Failure> {
     let what = SaveOptions {
         names,
         data: false,
@@ -107,8 +116,7 @@ pub(super) async fn save_definitions(
         let text = "the account has no stream; choose another context, or pass --definitions";
         return Err(Failure::new(Exit::Usage, text));
     }
-    report_notes(&saved.notes);
-    Ok(saved.missing)
+    Ok(saved.findings)
 }
 
 /// Returns the files for drills on this machine, and the command that runs them.

@@ -9,7 +9,7 @@ use super::super::scenarios::find_binary;
 use super::plan::Plan;
 use crate::cli::{Qualify, ServerArgs};
 use crate::command::Failure;
-use crate::qualify::Change;
+use crate::qualify::{Change, Check, Unfinished};
 use crate::report::differences::replay_command;
 use crate::report::qualification::DIFFERENCES;
 use crate::ui;
@@ -20,6 +20,18 @@ const SEED: u64 = 1;
 pub(super) struct Answers {
     pub(super) comparison: Comparison,
     pub(super) changes: Vec<Change>,
+}
+
+impl Answers {
+    /// Returns why the comparison can't show that the versions agree.
+    pub(super) fn unfinished(&self) -> Option<Unfinished> {
+        let comparison = &self.comparison;
+        if let Some(error) = &comparison.stopped_by {
+            return Some(Check::Answers.unfinished(error));
+        }
+        let is_undecided = comparison.differences.is_empty() && !comparison.is_conclusive();
+        is_undecided.then(|| Check::Answers.unfinished("most sequences of requests had no result"))
+    }
 }
 
 pub(super) async fn compare_answers(plan: &Plan, options: &Qualify) -> Result<Answers, Failure> {

@@ -9,7 +9,7 @@ mod usage;
 
 use std::path::Path;
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 use super::init::files::NewDirectory;
 use crate::cli::Qualify;
@@ -19,7 +19,7 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::html_report::qualification_html;
 use crate::model::TestResult;
-use crate::qualify::{Qualification, find_defects, judge_stages};
+use crate::qualify::{Check, Qualification, find_defects, judge_stages};
 use crate::report::qualification as report;
 use crate::ui;
 use plan::Plan;
@@ -57,31 +57,27 @@ async fn qualify(plan: &Plan, options: &Qualify) -> Result<Qualification, Failur
         known_defects: defects.new,
         fixed_defects: defects.fixed,
         requires_way_back: options.require_way_back,
+        unfinished: plan.unfinished.clone(),
         notes: plan.notes.clone(),
         directory: options.out.clone(),
         ..Qualification::default()
     };
-    let notes = &mut qualification.notes;
+    let unfinished = &mut qualification.unfinished;
 
     match definitions::find_refusals(plan, options).await {
         Ok(refusals) => qualification.refused_definitions = refusals,
-        Err(error) => notes.push(format!(
-            "whether {new} creates all your definitions: {error}"
-        )),
+        Err(error) => unfinished.push(Check::Definitions.unfinished(error.to_string())),
     }
     qualification.stages = judge_stages(&drills::run_drills(plan, options).await?);
     // The comparison takes all cores, and would cause elections in the drills.
     if !options.compare_for.is_zero() {
         match answers::compare_answers(plan, options).await {
             Ok(answers) => {
-                let stop = answers.comparison.stopped_by.iter();
-                notes.extend(
-                    stop.map(|error| format!("the rest of the comparison of answers: {error}")),
-                );
+                unfinished.extend(answers.unfinished());
                 qualification.answers = Some(answers.comparison);
                 qualification.changes = answers.changes;
             }
-            Err(error) => notes.push(format!("the comparison of answers: {error}")),
+            Err(error) => unfinished.push(Check::Answers.unfinished(error.to_string())),
         }
     }
     qualification.narrow_changes(&plan.usage);

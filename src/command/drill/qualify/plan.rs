@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use lifeboat_archive::model::{NameFilter, count};
-use lifeboat_engine::jetstream::Connection;
+use lifeboat_archive::internal::model::finding::{Findings, Kind};
+use lifeboat_archive::internal::model::{NameFilter, count};
+use lifeboat_engine::internal::config_files::read_all;
+use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_harness::ServerBinary;
 
 use super::super::init::files::STREAMS;
@@ -18,7 +20,7 @@ use crate::command::{Failure, connect};
 use crate::environment::check_configs;
 use crate::exit::Exit;
 use crate::model::quote_path;
-use crate::qualify::{Account, Usage};
+use crate::qualify::{Account, Check, Unfinished, Usage};
 use crate::scenario::{Source, Stage, StarterAccess, StoreLimits, System, stage_file};
 
 pub(super) struct Plan {
@@ -26,7 +28,9 @@ pub(super) struct Plan {
     pub(super) account: Account,
     pub(super) usage: Usage,
     pub(super) stages: Vec<PlannedStage>,
-    /// What is not tried.
+    /// The definitions that could not be read.
+    pub(super) unfinished: Vec<Unfinished>,
+    /// What is left out on purpose.
     pub(super) notes: Vec<String>,
 }
 
@@ -56,9 +60,12 @@ impl Plan {
             paths,
             from,
             connection,
+            mut findings,
             mut notes,
         } = Input::read(options).await?;
-        let account = Account::read(&paths).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let saved = read_all(&paths).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let account = Account::of(&saved);
+        findings.extend(saved.findings);
         let usage = find_usage(&account, connection.as_ref(), options, &mut notes).await?;
         let writer = Writer::new(options, &from).await?;
 
@@ -90,7 +97,11 @@ impl Plan {
             setups.flat_map(|setup| setup.out_of_scope()),
         ));
 
+        let missing = findings.texts(Kind::Incomplete).into_iter();
         Ok(Self {
+            unfinished: missing
+                .map(|reason| Check::Definitions.unfinished(reason))
+                .collect(),
             sides: writer.sides,
             account,
             usage,
@@ -125,6 +136,8 @@ struct Input {
     paths: Vec<PathBuf>,
     from: String,
     connection: Option<Connection>,
+    /// What saving the definitions of a live system has found.
+    findings: Findings,
     notes: Vec<String>,
 }
 
@@ -137,13 +150,15 @@ impl Input {
         );
         let names_system = options.connect.context.is_some() || !options.connect.server.is_empty();
         let mut live = None;
+        let mut findings = Findings::default();
         if names_system && (paths.is_empty() || from.is_none()) {
             let connection = live.insert(connect::open(&options.connect).await?);
             from = from.or(connection
                 .server_version()
                 .map(|version| version.to_string()));
             if paths.is_empty() {
-                notes = save_definitions(connection, &options.out, NameFilter::default()).await?;
+                findings =
+                    save_definitions(connection, &options.out, NameFilter::default()).await?;
                 paths.push(options.out.join(STREAMS));
             }
         } else if paths.is_empty() {
@@ -164,6 +179,7 @@ impl Input {
             paths,
             from,
             connection: live,
+            findings,
             notes,
         })
     }

@@ -4,16 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use lifeboat_compare::{Feature, Features};
-use lifeboat_engine::jetstream::{Connection, RequestError};
+use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 use crate::cli::Qualify;
 use crate::command::Failure;
 use crate::exit::Exit;
-use crate::history::read_history;
 use crate::qualify::{Account, Usage, features_in_history};
 use crate::ui;
+use lifeboat_check::history::read_history;
 
 const NEWEST_MESSAGES: u64 = 20;
 const HEADERS_WITHIN: Duration = Duration::from_secs(30);

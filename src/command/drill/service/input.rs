@@ -1,18 +1,30 @@
 //! Turns the arguments of `drill service` into a service and a directory for its drills.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_drill::artifacts::create_run_directory;
-use lifeboat_engine::config_files::read_all;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_drill::internal::artifacts::create_run_directory;
+use lifeboat_engine::internal::config_files::read_all;
 
 use crate::cli::{Delivery, DrillService};
 use crate::command::Failure;
 use crate::command::paths::{cannot, relative};
 use crate::exit::Exit;
 use crate::service::{DefinedStream, Orders, Service};
+
+pub(super) fn check_dependencies(options: &DrillService) -> Result<(), Failure> {
+    let mut names = BTreeSet::new();
+    let mut dependencies = options.dependency.iter();
+    if let Some(repeated) = dependencies.find(|dependency| !names.insert(&dependency.name)) {
+        let name = &repeated.name;
+        let text = format!("--dependency names {name} twice; give each address its own variable");
+        return Err(Failure::new(Exit::Usage, text));
+    }
+    Ok(())
+}
 
 pub(super) fn read_streams(paths: &[PathBuf]) -> Result<Vec<DefinedStream>, Failure> {
     if paths.is_empty() {

@@ -15,14 +15,15 @@ use crate::command::report_files::ReportFiles;
 use crate::command::{Failure, Outcome};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
-use crate::history::read_history;
 use crate::model::TestResult;
 use crate::service::{Obstacle, Profile, ServiceDrill, ServiceResults, Verdict};
+use lifeboat_check::history::read_history;
 use runs::ServiceRunner;
 
 pub(crate) async fn run(mut options: DrillService) -> Outcome {
     let server = find_binary(&options.server).await?;
     let reports = ReportFiles::create(&options.reports)?;
+    input::check_dependencies(&options)?;
     let directory = input::create_directory(options.out.as_deref())?;
     save_pipes(&mut options.definitions, &directory)?;
     let streams = input::read_streams(&options.definitions).inspect_err(|_| {
@@ -70,6 +71,8 @@ pub(crate) async fn run(mut options: DrillService) -> Outcome {
         untried,
         are_requested,
         has_work: service.work.is_some(),
+        has_worker: profile.has_worker,
+        is_exactly_once: service.is_exactly_once,
         has_dependencies: !service.dependencies.is_empty(),
         directory: directory.clone(),
     };

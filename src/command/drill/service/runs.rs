@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use lifeboat_drill::internal::access::remove_secrets;
 use lifeboat_wait::pause_for;
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
 
 use super::super::init::files::create;
 use crate::command::Failure;
@@ -79,14 +80,14 @@ impl ServiceRunner<'_> {
         let mut running =
             FuturesUnordered::from_iter(sources.iter().map(async |(drill, source)| {
                 let _permit = pool.acquire(ResourceCost::of(&source.scenario)).await;
-                unfinished.lock().await.insert(*drill);
+                unfinished.lock().insert(*drill);
                 self.run(*drill, source).await
             }));
         loop {
             let row = tokio::select! {
                 row = running.next() => row,
                 () = pause_for(PROGRESS_INTERVAL), if self.shows_progress => {
-                    let names = Vec::from_iter(unfinished.lock().await.iter().map(|drill| drill.name()));
+                    let names = Vec::from_iter(unfinished.lock().iter().map(|drill| drill.name()));
                     ui::status(&format!("waiting for {}", names.join(", ")));
                     continue;
                 }
@@ -94,7 +95,7 @@ impl ServiceRunner<'_> {
             let Some(row) = row.transpose()? else {
                 return Ok(());
             };
-            unfinished.lock().await.remove(&row.drill);
+            unfinished.lock().remove(&row.drill);
             if is_final(&row) {
                 announce(&row, &format!("[{}/{total}] ", rows.len() + 1));
                 rows.push(row);
@@ -110,13 +111,14 @@ impl ServiceRunner<'_> {
     fn save(&self, drill: ServiceDrill, profile: &Profile) -> Result<Source, Failure> {
         let path = self.directory.join(format!("{}.toml", drill.name()));
         let text = self.service.scenario(drill, profile);
-        create(&path, &text, 0o600).map_err(|error| cannot("write", &path, &error))?;
+        create(&path, &remove_secrets(&text), 0o600)
+            .map_err(|error| cannot("write", &path, &error))?;
         Ok(Source::parse(&path, text)?)
     }
 
     async fn run(&self, drill: ServiceDrill, source: &Source) -> Result<DrillRow, Failure> {
         let run = run_drill(source, &self.settings, Arc::new(Silent)).await?;
-        let delivery = run.details.delivery.clone().unwrap_or_default();
+        let delivery = run.delivery.clone().unwrap_or_default();
         Ok(DrillRow {
             drill,
             run,

@@ -1,4 +1,4 @@
-//! `lab up --stdio`: a [`RunningDrill`](crate::RunningDrill) for tests in other languages.
+//! `lab up --stdio`: a [`RunningDrill`](lifeboat_drill::RunningDrill) for tests in other languages.
 //!
 //! Each line of standard input is a request, and gets one line of standard output. The lab lives as long as these pipes, which
 //! every system closes when the test is killed. `docs/embed/protocol.md` describes the lines.

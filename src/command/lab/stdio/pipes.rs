@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, Read as _, Write as _};
 use std::os::fd::AsFd as _;
 
+use lifeboat_archive::internal::model::decode_text;
 use tokio::io::Interest;
 use tokio::net::unix::pipe;
 use tokio::sync::{mpsc, watch};
@@ -82,13 +83,10 @@ fn read_request(
                 "the request exceeds the limit of 1 MiB",
             )));
         }
-        // Editors begin a file with a byte order mark.
-        let text = line
-            .strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(&line)
-            .trim_ascii();
-        if !text.is_empty() {
-            return Some(Request::parse(text));
+        match decode_text(&line) {
+            Ok(text) if text.trim_ascii().is_empty() => {}
+            Ok(text) => return Some(Request::parse(text.as_bytes())),
+            Err(reason) => return Some(Err(Error::invalid(format!("invalid request: {reason}")))),
         }
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::artifacts::Artifacts;
 use crate::environment::{LoadCounters, ProgressListener};
-use crate::history::{Event, StepResult};
 use crate::ui;
+use lifeboat_check::history::{Event, StepResult};
 
 pub(super) struct Progress {
     pub(super) artifacts: Arc<Artifacts>,

@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 use crate::command::Failure;
 use crate::drill::LabAccess;
 use crate::exit::Exit;
-use crate::history::Observation;
 use crate::report::RunOutput;
+use lifeboat_check::history::Observation;
 
 pub(super) const VERSION: u64 = 1;
 
@@ -98,7 +98,7 @@ impl Request {
             .get("protocol")
             .filter(|version| **version != VERSION)
         {
-            let release = lifeboat_archive::release::version();
+            let release = lifeboat_archive::internal::release::version();
             return Err(Error {
                 kind: ErrorKind::Unsupported,
                 message: format!(
@@ -171,20 +171,20 @@ impl Error {
     }
 }
 
-impl From<crate::Error> for Error {
+impl From<lifeboat_drill::Error> for Error {
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "the other kinds concern results, which are no errors here"
     )]
-    fn from(error: crate::Error) -> Self {
+    fn from(error: lifeboat_drill::Error) -> Self {
         let kind = match error.kind() {
-            crate::ErrorKind::Invalid => ErrorKind::Invalid,
-            crate::ErrorKind::Unsupported => ErrorKind::Unsupported,
-            crate::ErrorKind::ServerNotFound | crate::ErrorKind::NotStarted => {
+            lifeboat_drill::ErrorKind::Invalid => ErrorKind::Invalid,
+            lifeboat_drill::ErrorKind::Unsupported => ErrorKind::Unsupported,
+            lifeboat_drill::ErrorKind::ServerNotFound | lifeboat_drill::ErrorKind::NotStarted => {
                 ErrorKind::NotStarted
             }
-            crate::ErrorKind::StepNotRun => ErrorKind::StepNotRun,
-            crate::ErrorKind::StepFailed => ErrorKind::StepFailed,
+            lifeboat_drill::ErrorKind::StepNotRun => ErrorKind::StepNotRun,
+            lifeboat_drill::ErrorKind::StepFailed => ErrorKind::StepFailed,
             _ => ErrorKind::Other,
         };
         Self {

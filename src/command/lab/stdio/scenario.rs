@@ -2,25 +2,17 @@
 
 use std::error::Error as _;
 
-use serde_json::{Map, Value};
-use toml::Table;
+use serde_json::{Map, Value, json};
 
 use super::protocol::{Error, Start};
-use crate::Drill;
-use crate::scenario::TypedStep;
+use crate::scenario::{Document, TypedStep};
 use crate::spec::Diagnostic;
-
-/// A test brings its own messages, however few. A workload would publish between them.
-const DEFAULTS: &str = r#"
-guarantee = "embedded"
-about = "The steps of a test."
-workload = { rate = 0 }
-expect = { lost = "nothing", min_acknowledged = 1 }
-"#;
+use crate::spec::notation::merge;
+use lifeboat_drill::Drill;
 
 pub(super) fn drill_of(start: &Start) -> Result<Drill, Error> {
-    let fields = start.scenario.clone().unwrap_or_default();
-    let fields = table_of("scenario", fields)?;
+    let mut fields = start.scenario.clone().unwrap_or_default();
+    fields.retain(|_, value| !value.is_null());
     match &start.file {
         Some(file) if fields.is_empty() => Ok(Drill::load(file)?),
         Some(file) => {
@@ -31,7 +23,16 @@ pub(super) fn drill_of(start: &Start) -> Result<Drill, Error> {
             )))
         }
         None => {
-            let text = with_defaults(fields, start.name.as_deref())?.to_string();
+            let mut scenario = json!({
+                "name": plain_name(start.name.as_deref().unwrap_or_default()),
+                "guarantee": "embedded",
+                "about": "The steps of a test.",
+                // A test brings its own messages, however few. A workload would publish between them.
+                "workload": { "rate": 0 },
+                "expect": { "lost": "nothing", "min_acknowledged": 1 },
+            });
+            merge(&mut scenario, fields.into());
+            let text = Document::default().tables(&scenario).into_text();
             Drill::parse(&text).map_err(|error| quote_field(error, &text))
         }
     }
@@ -39,35 +40,12 @@ pub(super) fn drill_of(start: &Start) -> Result<Drill, Error> {
 
 /// Returns the step as a scenario file has it.
 pub(super) fn text_of_step(step: Map<String, Value>) -> Result<String, Error> {
-    let mut steps = table_of("step", step)?.into_iter();
+    let mut steps = step.into_iter().filter(|(_, fields)| !fields.is_null());
     match (steps.next(), steps.next()) {
         (Some((name, fields)), None) => Ok(TypedStep::new(&name, fields).text()),
         _ => Err(Error::invalid(
             r#"`step` needs one key, such as {"kill": {"node": "n2"}}"#,
         )),
-    }
-}
-
-fn with_defaults(mut fields: Table, name: Option<&str>) -> Result<Table, Error> {
-    let defaults = DEFAULTS.parse::<Table>();
-    let mut defaults = defaults.map_err(|error| Error::invalid(error.to_string()))?;
-    defaults.insert(
-        String::from("name"),
-        plain_name(name.unwrap_or_default()).into(),
-    );
-    add_missing(&mut fields, defaults);
-    Ok(fields)
-}
-
-fn add_missing(fields: &mut Table, defaults: Table) {
-    for (name, default) in defaults {
-        match (fields.get_mut(&name), default) {
-            (Some(toml::Value::Table(given)), toml::Value::Table(default)) => {
-                add_missing(given, default)
-            }
-            (Some(_), _) => {}
-            (None, default) => drop(fields.insert(name, default)),
-        }
     }
 }
 
@@ -82,33 +60,8 @@ fn plain_name(name: &str) -> String {
     }
 }
 
-/// TOML has no null, so such a field counts as not set.
-fn table_of(name: &str, mut fields: Map<String, Value>) -> Result<Table, Error> {
-    remove_nulls(&mut fields);
-    Table::try_from(fields)
-        .map_err(|error| Error::invalid(format!("`{name}` has an invalid value: {error}")))
-}
-
-fn remove_nulls(fields: &mut Map<String, Value>) {
-    fields.retain(|_, value| !value.is_null());
-    for value in fields.values_mut() {
-        let values = match value {
-            Value::Array(values) => values.as_mut_slice(),
-            Value::Null
-            | Value::Bool(_)
-            | Value::Number(_)
-            | Value::String(_)
-            | Value::Object(_) => std::slice::from_mut(value),
-        };
-        values
-            .iter_mut()
-            .filter_map(Value::as_object_mut)
-            .for_each(remove_nulls);
-    }
-}
-
 /// The user has never seen the text, so an error quotes its line instead of the number.
-fn quote_field(error: crate::Error, text: &str) -> Error {
+fn quote_field(error: lifeboat_drill::Error, text: &str) -> Error {
     let diagnostic = error
         .source()
         .and_then(|source| source.downcast_ref::<Diagnostic>());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lifeboat_drill::summary::results_text;
+use lifeboat_drill::internal::summary::results_text;
 use serde_json::{Map, Value};
 
 use super::artifacts::Artifacts;
@@ -13,9 +13,9 @@ use crate::cli::{LabServe, RuntimeArgs, ServerArgs};
 use crate::command::drill::scenarios::{exit_of, find_server};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
-use crate::history::NodeStatus;
 use crate::report::RunOutput;
-use crate::{Node, RunningDrill};
+use lifeboat_check::history::NodeStatus;
+use lifeboat_drill::{Node, RunningDrill};
 
 pub(super) struct Session {
     defaults: LabServe,
@@ -83,7 +83,7 @@ impl Session {
         let state = self.drill.insert(drill).lab_state();
         Ok(Response::Started {
             protocol: VERSION,
-            lifeboat: lifeboat_archive::release::version(),
+            lifeboat: lifeboat_archive::internal::release::version(),
             server,
             artifacts: state.artifacts,
             access: state.access.unwrap_or_default(),

@@ -11,7 +11,7 @@ from lifeboat_tests.systems.fixtures import check_copies_follow, fill, read_all
 from lifeboat_tests.systems.jwts import limits
 from lifeboat_tests.systems.links import WithoutDeliveries
 
-TRIAGE = "triage --sys-context sys"
+TRIAGE = "triage --sys-context sys --allow no-backups"
 
 
 async def full_account_gets_a_higher_limit(path: Path, version: str) -> None:

@@ -22,6 +22,7 @@ from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 
 REPLACE = f"restore stream b --if-exists replace {SHOP}"
+HARM = f"{REPLACE} --allow harmed-copies"
 ORDERS: Json = {"name": "ORDERS"}
 # A longer window would hide the messages that a source copies twice.
 NO_WINDOW = 10**8
@@ -44,11 +45,9 @@ async def mirror_that_is_ahead_is_saved_and_created_again(
     async with shop_servers(path, version) as servers:
         shop = await start(servers)
         payloads = await outgrow_backup(servers, shop, mirror=ORDERS)
-        await servers.expect(
-            12, f"{REPLACE} --dry-run", "before the restore, back up the mirror"
-        )
+        await servers.expect(15, REPLACE, "before the restore, back up the mirror")
         await servers.expect(0, f"backup stream COPY mirror {SHOP}")
-        await servers.expect(12, REPLACE, "delete the mirror and create it again")
+        await servers.expect(0, HARM, "delete the mirror and create it again")
         await shop.api("STREAM.DELETE.COPY")
         await shop.create("COPY", mirror=ORDERS)
         await expect_messages(
@@ -63,7 +62,7 @@ async def source_gets_its_start_before_the_restore(path: Path, version: str) -> 
         payloads = await outgrow_backup(
             servers, shop, sources=[ORDERS], duplicate_window=NO_WINDOW
         )
-        plan = await servers.expect(12, f"{REPLACE} --dry-run")
+        plan = await servers.expect(15, REPLACE)
         first = find_number("set opt_start_seq of that source to ", plan)
         await update(shop, "COPY", sources=[ORDERS | {"opt_start_seq": first}])
         await servers.expect(0, REPLACE)
@@ -154,7 +153,7 @@ async def source_of_a_bucket_gets_other_transforms(path: Path, version: str) -> 
     async with shop_servers(path, version) as servers:
         shop = await start(servers)
         payloads = await outgrow_backup(servers, shop, sources=[source(">")])
-        restored = await servers.expect(12, REPLACE, "other subject_transforms")
+        restored = await servers.expect(0, HARM, "other subject_transforms")
         first = find_number("opt_start_seq ", restored)
         await update(
             shop, "COPY", sources=[source("*", "*.>") | {"opt_start_seq": first}]
@@ -188,7 +187,7 @@ async def holding_consumer_is_deleted_without_a_loss(path: Path, version: str) -
 async def damaged_mirror_is_copied_and_created_again(path: Path, version: str) -> None:
     async with shop_servers(path, version) as servers:
         payloads = await outgrow_backup(servers, await start(servers), mirror=ORDERS)
-        await servers.expect(12, REPLACE)
+        await servers.expect(0, HARM)
         servers.stop()
         shop = await start(servers)
         await until(

@@ -11,7 +11,7 @@ from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 
 STREAM = "jetstream/shop/streams/ORDERS"
-TRIAGE = "triage --sys-context sys --time-limit 1m --json"
+TRIAGE = "triage --sys-context sys --time-limit 1m --json --allow no-backups"
 
 
 async def break_store(servers: Servers) -> None:

@@ -133,8 +133,8 @@ async def expired_messages_return_without_max_age(path: Path, version: str) -> N
         shop = await start(servers)
         payloads = await lose_orders(servers, shop, max_age=15 * SECOND)
         await asyncio.sleep(16)
-        await servers.expect(0, f"{RESTORE} --set max_age=16s", "expire")
-        await servers.expect(0, f"{RESTORE} --set max_age=0 --if-exists replace")
+        await servers.expect(15, f"{RESTORE} --set max_age=16s", "--set max_age=0")
+        await servers.expect(0, f"{RESTORE} --set max_age=0")
         assert await shop.read("ORDERS") == payloads
 
 

@@ -24,7 +24,7 @@ ADVICE = ("inspect", "stop-clients", "fence-node", "sync-disks")
 class Operator:
     def __init__(self, site: Site) -> None:
         self.site = site
-        backups = " --backups b" if site.disaster.has_backup else ""
+        backups = " --backups b" if site.disaster.has_backup else " --allow no-backups"
         self.triage = f"lifeboat triage {site.logins()}{backups}"
         self.actions: list[str] = []
         self.triages = 0

@@ -136,10 +136,13 @@ def scenario(case: Case) -> str:
         "name": "generated",
         "guarantee": "account-restore",
         "about": "All disks are lost, and a generated runbook restores the account.",
+        "confine": {"write": ["."]},
         "cluster": {"nodes": account.nodes},
         "workload": {"rate": 0 if account.has_app else account.rate, "size": "128B"},
         "expect": {"lost": "after-backup", "min_acknowledged": 1},
     }
+    # Some runbooks let clients publish meanwhile, and some streams stay idle.
+    fields["expect"] |= {"max_destroyed": "any", "unchecked": "anything"}
     if runbook.recovery_seconds:
         fields["expect"]["recovery_time"] = f"{runbook.recovery_seconds}s"
     if runbook.fails_over:

@@ -71,7 +71,7 @@ class Properties:
     def restore(self, source: str, *refusals: int) -> tuple[Json, States] | None:
         system = self.events.system
         system.clear_target()
-        result = system.call(f"restore account {source}", TARGET)
+        result = system.call(f"restore account {source} --allow other-account", TARGET)
         self.events.log[-1] += f"; restore {source}: {result.code}"
         require(result.code in (0, 2, 12, *refusals), f"restorable: {result.text}")
         return (result.output, system.read(TARGET)) if result.code == 0 else None
@@ -82,7 +82,7 @@ class Properties:
         before = system.read(OWN)
         preload = self.wrong_clock if is_behind else ""
         result = system.call("backup account --repo repo", OWN, preload)
-        require(result.code == 0, f"point: {result.text}")
+        require(result.code in (0, 10, 12), f"point: {result.text}")
         now = datetime.now(timezone.utc).isoformat().replace("+00:00", "Z")
         point = Point(result.output["point"]["number"], before, system.read(OWN), now)
         self.events.log[-1] += f" {point.number}" + ", clock behind" * is_behind
@@ -99,6 +99,8 @@ class Properties:
         self.points.append(point)
         has_disaster, self.events.has_disaster = self.events.has_disaster, False
         require(has_disaster or not new, f"alarm: {new}")
+        expected = 10 if new else 0 if point.after else 12
+        require(result.code == expected, f"point: {result.text}")
 
     def check_owner(self) -> None:
         foreign = self.events.system.call("backup account --repo repo", OTHER)

@@ -112,7 +112,7 @@ class Machine(ExitStack):
     def drill(
         self,
         script: Script,
-        confine: str = "confine = true",
+        confine: str = "",
         options: tuple[str, ...] = (),
         prepare: Callable[[], None] | None = None,
     ) -> tuple[int, str]:
@@ -167,7 +167,7 @@ def unconfined() -> None:
     for script in all_scripts():
         with Machine() as machine:
             before = machine.state()
-            machine.drill(script, confine="")
+            machine.drill(script, confine="confine = false")
             assert machine.state() != before, script
 
 

@@ -61,7 +61,9 @@ class Shop:
 async def open_shop(
     delivery: str | None = "exactly-once", **stream: Any
 ) -> AsyncIterator[Shop]:
-    async with lifeboat_nats.drill(nodes=1, expect={"delivery": delivery}) as drill:
+    # Many tests are about deliveries, and report no work.
+    expect = {"delivery": delivery, "unchecked": "anything"}
+    async with lifeboat_nats.drill(nodes=1, expect=expect) as drill:
         client = await nats.connect(
             drill.url, reconnect_time_wait=0.1, max_reconnect_attempts=-1
         )

@@ -15,7 +15,9 @@ from lifeboat_tests.systems.jwts import Json, limits
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers, upstream
 
-TRIAGE = "lifeboat triage --sys-context sys --json"
+# Many cases show what the system account finds without backups or logins.
+GAPS = "--allow no-backups --allow no-login"
+TRIAGE = f"lifeboat triage --sys-context sys --json {GAPS}"
 
 
 def unchecked_streams(result: Json, reason: str) -> set[str]:
@@ -118,7 +120,7 @@ async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> N
         audit.expect(10, "mirror-ahead billing/SALES", f"messages-gone shop/{name}")
         alone = f"--include 'shop/*' --if-exists replace --dry-run {servers.logins()}"
         plan = await servers.run(f"lifeboat restore system b/1 {alone}")
-        plan.expect(12, "its mirror billing/SALES is at sequence 25")
+        plan.expect(15, "its mirror billing/SALES is at sequence 25")
         result = (await servers.run(f"{TRIAGE} --backups b")).expect(10).json
         assert set(cases_of(result).values()) == {"needs-restore"}, result
         for step in result["steps"]:
@@ -205,7 +207,7 @@ async def losses_are_told_from_the_work_of_limits(path: Path) -> None:
         assert chosen["PURGED"]["path"] == "b/1/shop/PURGED"
         await put("NEW", 3)
         (await servers.run(f"lifeboat backup system b/3 {servers.logins()}")).expect(0)
-        dismissed = f"{TRIAGE} --backups b --dismiss shop/NEW"
+        dismissed = f"{TRIAGE} --backups b --accept shop/NEW"
         assert cases_of((await servers.run(dismissed)).json)["shop/NEW"] == "healthy"
         await servers.rebuild()
         again = cases_of((await servers.run(dismissed)).json)
@@ -232,7 +234,7 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
         result.expect(10, "shop has an expired JWT", "billing no longer has JetStream")
         assert not any(step["command"] for step in result.json["steps"])
         await servers.expect(10, "audit --sys-context sys", "shop: its JWT has expired")
-        dismissed = f"{TRIAGE} --backups b --dismiss 'shop/*' --dismiss 'billing/*'"
+        dismissed = f"{TRIAGE} --backups b --accept 'shop/*' --accept 'billing/*'"
         (await servers.run(dismissed)).expect(0, "account shop is accepted as deleted")
 
 

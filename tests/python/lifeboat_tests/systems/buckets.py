@@ -20,7 +20,9 @@ SOURCES = ("--backups b", "--repo r")
 
 async def save(servers: Servers, number: int) -> None:
     for target in (f"b/{number}", "--repo r"):
-        await servers.expect(0, f"backup system {target} {servers.logins()}")
+        await servers.expect(
+            0, f"backup system {target} {servers.logins()} --allow incident"
+        )
 
 
 async def later_writes_do_not_hide_a_purge(path: Path) -> None:

@@ -194,7 +194,7 @@ async def misspelled_pattern_of_a_backup_is_named(path: Path) -> None:
         for target in ("b", "--repo r"):
             backup = f"backup account {target} --include ORDERS --include carts {SHOP}"
             await servers.expect(
-                0, backup, "`carts` matches nothing; did you mean `KV_carts`?"
+                12, backup, "`carts` matches nothing; did you mean `KV_carts`?"
             )
 
 

@@ -21,7 +21,9 @@ TRIAGE = f"triage --sys-context sys --context shop --time-limit 2m {PLACES}"
 
 async def save(servers: Servers, *targets: str) -> None:
     for target in targets:
-        await servers.expect(0, f"backup system {target} {servers.logins()}")
+        await servers.expect(
+            0, f"backup system {target} {servers.logins()} --allow incident"
+        )
 
 
 async def find_losses(servers: Servers, audit: str) -> set[str]:
@@ -50,11 +52,10 @@ async def deletion_is_confirmed_once(path: Path) -> None:
         await save(servers, "--repo r")
         await servers.expect(0, "restore test --repo r", "3 streams, 40 messages")
 
-        assert await find_losses(servers, f"{ACCOUNT_AUDIT} --confirm OLD") == {
-            "LOG",
-            "ORDERS",
-        }
-        await servers.expect(0, f"{SYSTEM_AUDIT} --confirm 'shop/*'", "closed incident")
+        await servers.expect(0, f"accept OLD --context shop {PLACES}/accounts/shop")
+        assert await find_losses(servers, ACCOUNT_AUDIT) == {"LOG", "ORDERS"}
+        accept = f"accept 'shop/*' --sys-context sys {PLACES}"
+        await servers.expect(0, accept, "closed incident")
         await expect_quiet(servers)
         await servers.expect(0, "repo export out --repo r")
 
@@ -72,14 +73,14 @@ async def confirmation_hides_no_larger_loss_and_no_other_account(path: Path) -> 
         shop, billing = await servers.login("shop"), await servers.login("billing")
         for client in (shop, billing):
             await client.api("STREAM.PURGE.ORDERS", {"keep": 18})
-        await servers.expect(0, "audit --context shop --backups b --confirm ORDERS")
+        await servers.expect(0, "accept ORDERS --context shop --backups b")
         await servers.expect(0, "verify b")
         assert not await find_losses(servers, "audit --context shop --backups b")
         assert await find_losses(servers, "audit --context billing --backups b")
         await shop.api("STREAM.PURGE.ORDERS", {"keep": 17})
         assert await find_losses(servers, "audit --context shop --backups b")
         await shop.api("STREAM.PURGE.ORDERS")
-        await follow_triage(servers, "--backups b --dismiss billing/ORDERS")
+        await follow_triage(servers, "--backups b --accept billing/ORDERS")
         assert await shop.read("ORDERS") == before["shop", "ORDERS"]
 
 
@@ -123,13 +124,10 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
         await fill(servers, has_copies=False)
         shop = await servers.login("shop")
         point = "backup account --repo r --context shop"
-        await servers.expect(0, point)
         config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
-        await shop.api(
-            "STREAM.UPDATE.ORDERS",
-            config | {"max_age": 10**8, "duplicate_window": 10**8},
-        )
-        await wait_empty(shop, "ORDERS")
+        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 25})
+        await servers.expect(0, point)
+        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 5})
         await servers.expect(
             0, "audit --repo r --context shop --details", "an edit of the limits"
         )
@@ -142,12 +140,12 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
             await servers.expect(
                 0,
                 f"repo prune --repo r --keep-from {number}",
-                "point 1 (20 messages of ORDERS)",
+                "point 1 (15 messages of ORDERS)",
             )
         await shop.api("CONSUMER.DELETE.ORDERS.worker")
-        await servers.expect(0, point)
-        confirm = "audit --repo r --context shop --confirm ORDERS --confirm ODRERS"
-        await servers.expect(0, confirm, "closed incident", "ODRERS has no effect")
+        await servers.expect(10, point)
+        accept = "accept ORDERS ODRERS --repo r --context shop"
+        await servers.expect(0, accept, "closed incident", "ODRERS has no effect")
         await servers.expect(0, "repo prune --repo r --keep-from 3")
         await servers.expect(0, "repo export out --repo r --at 1", "20 messages")
         await servers.expect(0, "repo prune --repo r --keep-from 3 --forget ORDERS")

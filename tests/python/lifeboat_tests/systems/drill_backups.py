@@ -12,6 +12,7 @@ REFUSED, OPTION = 15, "--allow-drill-backup"
 SCENARIO = """
 name = "ours"
 about = "Scripts save the cluster in every way, and restore it."
+confine.write = ["."]
 cluster = { nodes = 1 }
 workload = { rate = 0 }
 stream = [{ name = "ORDERS", subjects = ["orders"], consumers = ["billing"] }]
@@ -48,6 +49,7 @@ async def backups_of_a_drill_need_an_option_elsewhere(path: Path) -> None:
 
         for backup in ("stream", "converted", "account", "system"):
             await production.expect(0, f"info {backup}", "a drill's cluster")
+        (path / "data").mkdir()
         for command in (
             f"restore stream stream {SHOP}",
             f"restore stream converted {SHOP} --dry-run",
@@ -57,9 +59,12 @@ async def backups_of_a_drill_need_an_option_elsewhere(path: Path) -> None:
             f"restore system system {production.logins()}",
             f"restore consumer stream billing {SHOP}",
             f"republish stream {SHOP}",
+            "extract stream data --stopped",
         ):
             await production.expect(REFUSED, command, OPTION)
         assert await shop.streams() == []
+        assert not any((path / "data").iterdir())
+        await production.expect(0, f"extract stream data --stopped {OPTION}")
         await production.expect(0, "restore test account --runtime process")
 
         await production.expect(0, f"restore stream stream {SHOP} {OPTION}")

@@ -118,7 +118,8 @@ class Lab:
         steps = [s for s in steps[: self.disaster.steps] if not s.startswith("backup")]
         # A salvage counts as a backup from after the last message.
         lost = "after-backup" if self.needs_salvage() else self.disaster.lost
-        scenario = "[[step]]\n".join([head, *steps]) + f'\n[expect]\nlost = "{lost}"\n'
+        scenario = "[[step]]\n".join([f"confine = false\n{head}", *steps])
+        scenario += f'\n[expect]\nlost = "{lost}"\nmax_destroyed = "any"\n'
         (self.directory / "drill.toml").write_text(scenario)
         status = self.lab("up --scenario drill.toml --json").json
         self.environment["XDG_CONFIG_HOME"] = status["nats_config_home"]

@@ -22,7 +22,7 @@ class Place:
     async def back_up(self) -> str:
         self.nights += 1
         target = self.option if "repo" in self.option else f"b/{self.nights}"
-        command = f"backup system {target} {self.servers.logins()}"
+        command = f"backup system {target} {self.servers.logins()} --allow incident"
         return (await self.servers.expect(0, command)).stderr
 
     async def restore(self, options: str = "") -> None:

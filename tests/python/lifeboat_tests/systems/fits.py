@@ -205,12 +205,16 @@ async def check_survivors(path: Path, version: str) -> None:
         for copy, fate in copies:
             await outlive_backup(servers, copy, fate, random)
             await clients["shop"].api(f"STREAM.DELETE.{copy.upstream}")
-            result = await servers.run(copy.command(servers, "shop", copy.upstream))
+            restore = copy.command(servers, "shop", copy.upstream)
+            result = await servers.run(restore)
             case = f"seed {SEED}: {copy}, {fate}: {result}"
             # From 2.15 on, a source copies a restored stream again.
             is_kept = copy.can_be_checked() and version.startswith("2.12")
             is_due = fate in harmless and (copy.is_mirror or is_kept)
-            assert result.code == (0 if is_due else 12), case
+            assert result.code in ((0,) if is_due else (12, 15)), case
+            if result.code == 15:
+                assert copy.upstream not in await clients["shop"].streams(), case
+                (await servers.run(f"{restore} --allow harmed-copies")).expect(0)
             passed += [(copy, case)] if is_due else []
             only = f"--include shop/{copy.upstream} {servers.logins()}"
             result = await servers.run(f"lifeboat restore system b --resume {only}")

@@ -48,7 +48,9 @@ async def source_resumes_where_the_restore_says(path: Path) -> None:
         early = (await triage(servers)).expect(10, "has lost messages")
         assert "opt_start_seq" not in early.stdout, early.stdout
         restore = f"restore system b {servers.logins()} --include shop/ORDERS"
-        await servers.expect(12, f"{restore} --if-exists replace", "opt_start_seq 21")
+        restore += " --if-exists replace"
+        await servers.expect(15, restore, "opt_start_seq 21")
+        await servers.expect(0, f"{restore} --allow harmed-copies")
         await change_source(filter_subject="ORDERS.>", opt_start_seq=21)
         (await triage(servers)).expect(0)
         await publish(servers, 15, ["SOURCED"])

@@ -36,7 +36,7 @@ async def reset_of_a_worker_leads_to_no_restore(path: Path) -> None:
         await until(probe)
         await client.api("CONSUMER.RESET.JOBS.worker")
         for audit in AUDITS:
-            result = await servers.expect(0, audit, "30 messages, unless", "reset")
+            result = await servers.expect(11, audit, "30 messages, unless", "reset")
             assert "restore its" not in result.stdout, result
         triage = f"lifeboat triage --json --backups b {servers.logins()}"
         assert "lifeboat restore" not in (await servers.run(triage)).stdout
@@ -60,7 +60,8 @@ async def partial_purge_is_certain_on_servers_without_resets(path: Path) -> None
 
 async def renamed_three_nodes_pass_no_audit_until_restored(path: Path) -> None:
     async def back_up_and_audit(day: str, code: int, *texts: str) -> None:
-        await servers.expect(0, f"backup system b/{day} {servers.logins()}")
+        backup = f"backup system b/{day} {servers.logins()} --allow no-streams"
+        await servers.expect(0, backup)
         for audit in AUDITS:
             await servers.expect(code, audit, *texts)
 
@@ -78,7 +79,7 @@ async def renamed_three_nodes_pass_no_audit_until_restored(path: Path) -> None:
         await client.create("ORDERS")
         await client.publish("ORDERS", 5)
         await back_up_and_audit("wednesday", 11, "renamed", "monday")
-        await servers.expect(0, f"{AUDITS[0]} --dismiss ORDERS")
+        await servers.expect(0, f"{AUDITS[0]} --accept ORDERS")
 
         (path / "b/wednesday").rename(path / "wednesday")
         replace = f"--if-exists replace --keep-old old {LOGIN}"

@@ -141,8 +141,8 @@ def make_endless(backup: Path) -> None:
 async def back_up(servers: Servers, directory: str) -> None:
     recipient = os.environ["AGE_KEYS"].split()[0]
     for target in (directory, f"--repo r --recipient {recipient}"):
-        backup = f"lifeboat backup system {target} {servers.logins()}"
-        (await servers.run(backup)).expect(0)
+        backup = f"backup system {target} {servers.logins()}"
+        await servers.expect(0, f"{backup} --allow incident --allow no-streams")
 
 
 async def expect(
@@ -261,7 +261,7 @@ async def restored_stream_whose_messages_have_expired_is_healthy(path: Path) -> 
         expiry = time.monotonic() + 5
         (await servers.run(f"lifeboat backup system b {servers.logins()}")).expect(0)
         await servers.rebuild()
-        dismissed = await servers.run(f"{TRIAGE} --backups b --dismiss shop/EVENTS")
+        dismissed = await servers.run(f"{TRIAGE} --backups b --accept shop/EVENTS")
         dismissed.expect(11, "has lost everything")
         # Only the backup has the messages now, so no server shows their expiry.
         await asyncio.sleep(expiry - time.monotonic())
@@ -306,7 +306,7 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
     async def dismissal(command: str) -> str:
         await servers.expect(10, command, "run `lifeboat accept ")
         time = json.loads((path / "b/1/lifeboat-system.json").read_text())["ended_at"]
-        return "--dismiss " + shlex.quote(f"shop/{glob.escape(name)}@{time}")
+        return "--accept " + shlex.quote(f"shop/{glob.escape(name)}@{time}")
 
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -330,7 +330,7 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
         await back_up(servers, "b/3")
         for command in commands:
             await servers.expect(10, command, "b/2/shop/")
-        invalid = f"{commands[0]} --dismiss ORDERS@2026-03-01"
+        invalid = f"{commands[0]} --accept ORDERS@2026-03-01"
         await servers.expect(2, invalid, "a date, a time and a zone")
         await servers.expect(
             2, f"{invalid}T00:00:00Z".replace("2026-03", "2200-03"), "future"

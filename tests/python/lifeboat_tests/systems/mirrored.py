@@ -97,11 +97,11 @@ async def stream_that_sources_it_is_named(path: Path) -> None:
         await shop.wait_for("ALL", await publish(shop, "ORDERS", 20))
         await servers.expect(0, f"backup stream ORDERS b {SHOP}")
         await shop.api("STREAM.PURGE.ORDERS")
-        restore = f"lifeboat restore stream b {KEEP_NEWER} {SHOP}"
+        restore = f"lifeboat restore stream b {KEEP_NEWER} --allow harmed-copies {SHOP}"
         assert "ORDERS was not compared with ALL" in (await servers.run(restore)).stdout
 
 
-async def jobs_of_a_hanging_worker_are_called_unknown(path: Path) -> None:
+async def jobs_of_a_hanging_worker_come_back(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
         await shop.create("JOBS", retention="workqueue")
@@ -114,8 +114,4 @@ async def jobs_of_a_hanging_worker_are_called_unknown(path: Path) -> None:
         await shop.api("STREAM.PURGE.JOBS")
 
         _, output = await attend(servers)
-        summary = output.rsplit("came back  kept", 1)[-1]
-        assert "have acknowledged 25 of those" in summary, output
-        assert "b/1/shop/JOBS with --from 1 --to 25" in summary, output
-        await servers.expect(0, f"republish b/1/shop/JOBS --from 1 --to 25 {SHOP}")
-        assert sorted(await shop.read("JOBS")) == sorted(jobs)
+        assert await shop.read("JOBS") == jobs, output

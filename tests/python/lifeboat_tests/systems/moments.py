@@ -20,9 +20,8 @@ FORKED = "the backup of that stream has other messages there"
 
 
 async def save(servers: Servers) -> str:
-    return (
-        await servers.expect(0, f"backup system --repo r {servers.logins()}")
-    ).stderr
+    backup = f"backup system --repo r {servers.logins()} --allow incident"
+    return (await servers.expect(0, backup)).stderr
 
 
 async def start_with_queue(servers: Servers, **limits: object) -> Plain:
@@ -77,7 +76,7 @@ async def last_good_names_a_drained_queue_that_is_ahead(path: Path) -> None:
         await servers.expect(0, f"backup system --repo r {options}")
         await shop.api("STREAM.PURGE.ORDERS")
         await drain(shop, (await shop.publish("ORDERS", 5))[-1])
-        await servers.expect(0, f"backup system --repo r {options}")
+        await servers.expect(10, f"backup system --repo r {options}")
         await servers.rebuild()
         restore = f"restore system --repo r {servers.logins()} --dry-run --at"
         await servers.expect(0, f"{restore} latest")
@@ -142,7 +141,7 @@ async def source_that_starts_beyond_a_restored_stream_is_named(path: Path) -> No
         await servers.expect(0, "backup stream ORDERS b --context shop")
         payloads = await shop.publish("ORDERS", 5)
         restore = "restore stream b --context shop --if-exists replace --dry-run"
-        for start, code in ((6, 0), (9, 12)):
+        for start, code in ((6, 0), (9, 15)):
             source = {"name": "ORDERS", "opt_start_seq": start}
             await shop.create(f"FROM_{start}", sources=[source])
             await shop.wait_for(f"FROM_{start}", payloads[-1:])
@@ -188,7 +187,8 @@ async def drained_queue_keeps_its_backlog_without_its_upstream(path: Path) -> No
         await shop.api("STREAM.PURGE.JOBS")
         await servers.expect(0, "backup stream JOBS b/JOBS --context shop")
         await servers.rebuild()
-        await servers.expect(0, "restore account b --context shop --set max_msgs=100")
+        restore = "restore account b --context shop --set max_msgs=100"
+        await servers.expect(12, restore, "is copied again from its start")
         await (await servers.login("shop")).wait_for("JOBS", payloads[5:])
 
         # Other tools save no position.
@@ -207,7 +207,7 @@ async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start_with_queue(servers)
         await drain(shop, (await shop.read("ORDERS"))[-1])
-        triage = f"triage {servers.logins()}"
+        triage = f"triage {servers.logins()} --allow no-backups"
         await servers.expect(0, triage, "have removed them: shop/JOBS")
         link = {"name": "ORDERS", "external": {"api": "$JS.hub.API"}}
         await shop.create("EDGE", mirror=link)

@@ -61,7 +61,7 @@ async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
             await consume(shop, "ORDERS", 2)
             newer = await stored(shop, "ORDERS")
 
-            await servers.expect(12, f"{REPLACE} --dry-run", "by 3 newer messages")
+            await servers.expect(15, f"{REPLACE} --dry-run", "by 3 newer messages")
             await servers.expect(12, KEEP, "keeps 3 newer messages", "2, which COPY")
             assert await stored(shop, "ORDERS") == saved + newer
             await servers.expect(0, f"{KEEP} --no-tally")

@@ -49,6 +49,12 @@ class Pair:
         is_unknown = copy.is_emptied and (self.is_late or lacks_position)
         return self.fate in KEEPING and not is_unknown
 
+    def expected_codes(self) -> tuple[int, ...]:
+        """The wipe is the second incident of an upstream that had lost messages."""
+        if "wipe" in self.copy.route and self.fate not in ("idle", "deleted"):
+            return (15,)
+        return (0,) if self.is_due() else (0, 12)
+
     async def catch_up(self, servers: Servers, is_new: bool) -> None:
         copy = self.copy
         shop, client = await servers.login("shop"), await servers.login(copy.account)
@@ -94,7 +100,9 @@ class Pair:
 
 async def save(servers: Servers, *targets: str) -> None:
     for target in targets:
-        allowed = "--allow-deletions '*/C*'" * target.startswith("--repo")
+        allowed = "--allow-deletions '*/C*' --allow incident" * target.startswith(
+            "--repo"
+        )
         await servers.expect(0, f"backup system {target} {servers.logins()} {allowed}")
 
 
@@ -125,7 +133,7 @@ async def check(path: Path, version: str) -> None:
             for _ in range(2 if pair.copy.route in POINTS else 1):
                 result = await servers.run(command)
                 case = f"{pair}: {result}"
-                assert result.code in ((0,) if pair.is_due() else (0, 12)), case
+                assert result.code in pair.expected_codes(), case
                 passed += [(pair.copy, case)] if result.code == 0 else []
         refused = {one.copy.name for one in pairs} - {copy.name for copy, _ in passed}
         assert len(refused) > len(pairs) / 4, (SEED, refused)

@@ -71,9 +71,9 @@ async def prune_keeps_what_a_purged_account_needs(path: Path) -> None:
         (await servers.run(f"lifeboat backup system {repo}")).expect(0)
         await (await servers.login("shop")).api("STREAM.PURGE.ORDERS")
         stats = await servers.login("stats")
-        for _ in range(2):
+        for code in (10, 0):
             before["stats", "ORDERS"] += await stats.publish("ORDERS", 5)
-            (await servers.run(f"lifeboat backup system {repo}")).expect(0)
+            (await servers.run(f"lifeboat backup system {repo}")).expect(code)
         await asyncio.sleep(1.1)
         pruned = await servers.run("lifeboat repo prune --repo r --keep 0s --json")
         assert pruned.expect(0).json["removed_points"] == 2
@@ -96,6 +96,7 @@ async def old_incidents_cost_no_later_messages(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
         backup = f"lifeboat backup system --repo r {servers.logins()}"
+        backup += " --allow incident --allow no-streams"
         (await servers.run(backup)).expect(0)
         await (await servers.login("shop")).api("STREAM.MSG.DELETE.ORDERS", {"seq": 5})
         for runs_on in (False, True, True, False):
@@ -110,7 +111,7 @@ async def old_incidents_cost_no_later_messages(path: Path) -> None:
             assert await read_all(servers) == before
         triage = "lifeboat triage --sys-context sys --repo r"
         (await servers.run(triage)).expect(11, "--at 1: it lacks 1 message")
-        (await servers.run(f"{triage} --dismiss shop/ORDERS")).expect(0)
+        (await servers.run(f"{triage} --accept shop/ORDERS")).expect(0)
 
 
 async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
@@ -122,7 +123,7 @@ async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
             await (await servers.login("shop")).api("STREAM.PURGE.ORDERS")
             triage = f"lifeboat triage --repo {location} {servers.logins()} --json"
             steps = (await servers.run(triage)).expect(10).json["steps"]
-            (await servers.run(backup)).expect(0)
+            (await servers.run(backup)).expect(10)
             for step in steps:
                 (await servers.run(step["command"] or "true")).expect(0)
             assert await read_all(servers) == before
@@ -136,7 +137,7 @@ async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> No
         await servers.expect(0, f"backup system {repo} --include 'shop/*'")
         await servers.rebuild()
         await servers.expect(10, f"triage {repo}", "billing/ORDERS")
-        await servers.expect(0, f"restore system {repo}", "have not selected it")
+        await servers.expect(12, f"restore system {repo}", "have not selected it")
         assert await read_all(servers) == before
         await servers.expect(0, f"backup system {repo}")
         await servers.rebuild("jwt")

@@ -52,11 +52,11 @@ async def later_subjects_and_consumers_stay(path: Path) -> None:
         await servers.expect(0, KEEP)
         await put(shop, "returns.new", "later")
         newer = ["returned", "later"]
-        assert await consume(shop, "ORDERS", 2) == newer
+        assert await consume(shop, "ORDERS", 6) == payloads + newer
         assert await consume(shop, "ORDERS", 6, "refunds") == payloads + newer
 
 
-async def finished_work_is_not_repeated_on_three_nodes(path: Path) -> None:
+async def current_work_is_not_repeated_on_three_nodes(path: Path) -> None:
     for version in ("2.12.8", VERSIONS[1]):
         async with shop_servers(path / version, version, nodes=3) as servers:
             shop = await start(servers)
@@ -70,13 +70,13 @@ async def finished_work_is_not_repeated_on_three_nodes(path: Path) -> None:
             newer = await shop.publish("ORDERS", 3)
             await consume(shop, "ORDERS", 2)
 
-            await servers.expect(0, KEEP, "worker 4 messages from sequence 4 on")
+            await servers.expect(0, KEEP, "worker up to 4 messages")
             assert await shop.read("ORDERS") == saved + newer
-            assert set(await consume(shop, "ORDERS", 4)) == {*saved[7:], newer[2]}
+            assert set(await consume(shop, "ORDERS", 8)) == {*saved[3:], newer[2]}
             await expect_idle(shop, "ORDERS")
 
 
-async def queue_gets_back_the_jobs_that_were_not_delivered(path: Path) -> None:
+async def queue_gets_back_the_jobs_that_were_waiting(path: Path) -> None:
     for version in VERSIONS:
         async with shop_servers(path / version, version) as servers:
             shop = await start(servers)
@@ -89,11 +89,10 @@ async def queue_gets_back_the_jobs_that_were_not_delivered(path: Path) -> None:
             newer = await shop.publish("JOBS", 3)
             await consume(shop, "JOBS", 2)
 
-            for _ in range(2):
-                await servers.expect(12, KEEP, "count as finished", "--from 1 --to 2")
-            assert await consume(shop, "JOBS", 5) == [*saved[2:], newer[2]]
+            await servers.expect(0, KEEP, "worker up to 4 messages")
+            await servers.expect(0, KEEP, "gets 0 messages")
+            assert await consume(shop, "JOBS", 7) == [*saved, newer[2]]
             await expect_idle(shop, "JOBS")
-            await servers.expect(12, KEEP, "gets 0 messages", "--from 1 --to 6")
 
 
 async def queue_guesses_no_jobs_after_a_purge_of_one_subject(path: Path) -> None:
@@ -107,10 +106,8 @@ async def queue_guesses_no_jobs_after_a_purge_of_one_subject(path: Path) -> None
         await shop.api("STREAM.PURGE.JOBS", {"filter": "JOBS.eu"})
         assert await consume(shop, "JOBS", 2) == ["us1", "us2"]
 
-        await servers.expect(12, KEEP, "unknown what was purged", "--subject")
-        await expect_idle(shop, "JOBS")
-        await servers.expect(0, f"{REPUBLISH} --subject JOBS.eu")
-        assert await consume(shop, "JOBS", 2) == ["eu1", "eu2"]
+        await servers.expect(0, KEEP, "worker up to 2 messages")
+        assert await consume(shop, "JOBS", 4) == ["eu1", "eu2", "us1", "us2"]
         await expect_idle(shop, "JOBS")
 
 

@@ -80,7 +80,9 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
     async def save(directory: str) -> None:
         recipient = os.environ["AGE_KEYS"].split()[0]
         for target in (directory, "--repo r", f"--repo e --recipient {recipient}"):
-            await servers.expect(0, f"backup system {target} {servers.logins()}")
+            await servers.expect(
+                0, f"backup system {target} {servers.logins()} --allow incident"
+            )
 
     async def judge(options: str, found: list[Bucket]) -> None:
         """Other purges have to be named as not checked, and other buckets healthy."""
@@ -170,7 +172,8 @@ async def newer_backup_in_another_place_hides_no_loss(path: Path) -> None:
         await shop.api("STREAM.DELETE.WIPED")
         await shop.create("WIPED")
         for target in ("--repo before", "late", "--repo after"):
-            await servers.expect(0, f"backup system {target} {logins}")
+            code = 10 if target == "--repo before" else 0
+            await servers.expect(code, f"backup system {target} {logins}")
         places = (
             "--backups late --repo before",
             "--repo before --repo after",

@@ -132,7 +132,7 @@ async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
             await wait_end(shop, name, JOBS)
             await servers.expect(0, f"backup stream {name} b/{name} --context shop")
         await servers.rebuild()
-        await servers.expect(0, "restore account b --context shop")
+        await servers.expect(12, "restore account b --context shop", "copied-jobs")
         await expect_flow(JOBS + 1)
 
         await servers.rebuild()
@@ -151,7 +151,7 @@ async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
         await (await servers.login("shop")).request(remedy[2], json.loads(remedy[1]))
         # This copy survives the restore of its upstream.
         await servers.expect(0, "restore stream b/MIRROR --context shop")
-        await servers.expect(0, "restore stream b/TO_MIRROR --context shop")
+        await servers.expect(12, "restore stream b/TO_MIRROR --context shop")
         await expect_flow(JOBS + 1)
 
 
@@ -316,8 +316,8 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
         await work(shop, "W_DONE", 20)
         for queue in ("W_PURGED", "S_PURGED"):
             await shop.api(f"STREAM.PURGE.{queue}")
-        for queue in ("S_DONE", "S_PURGED"):
-            await servers.expect(0, f"restore stream {queue} --context shop")
+        for queue, code in (("S_DONE", 0), ("S_PURGED", 12)):
+            await servers.expect(code, f"restore stream {queue} --context shop")
         for queue in ("W_NEW", "S_NEW"):
             await shop.api(f"STREAM.DELETE.{queue}")
             await create(queue)
@@ -350,7 +350,7 @@ async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
     """The backup after the purge has new jobs, or none."""
 
     async def save(directory: str) -> None:
-        for target in (directory, "--repo r"):
+        for target in (directory, "--repo r --allow incident"):
             await servers.expect(0, f"backup system {target} {servers.logins()}")
 
     async def expect_cases(backups: str, **expected: str) -> None:
@@ -394,7 +394,7 @@ async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
         await servers.expect(0, f"backup system {source}")
         for queue in ("LOST", "RESTORED"):
             await shop.api(f"STREAM.PURGE.{queue}")
-        await servers.expect(0, f"backup system {source}", "has lost 20")
+        await servers.expect(10, f"backup system {source}", "has lost 20")
         options = "--at last-good --if-exists replace --include shop/RESTORED"
         await servers.expect(0, f"restore system {options} {source}")
         await shop.publish("LOST", 40)
@@ -439,7 +439,7 @@ async def distant_limit_explains_no_purge_of_a_queue(path: Path) -> None:
                 await shop.api(f"STREAM.PURGE.{queue}")
             await shop.publish(queue, 40)
             await work(shop, queue, 3)
-        await servers.expect(0, f"backup system --repo r {servers.logins()}")
+        await servers.expect(10, f"backup system --repo r {servers.logins()}")
         for command in (LOGINS, "lifeboat triage --sys-context sys --json"):
             for backups in ("--backups b", "--repo r"):
                 result = await servers.run(f"{command} {backups}")

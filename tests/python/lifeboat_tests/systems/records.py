@@ -19,7 +19,7 @@ async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:
         for place in ("b", "--repo r"):
             await servers.expect(12, f"backup system {place} {logins}")
         shutil.rmtree(path / "b/shop")
-        await servers.expect(0, "triage --sys-context sys --backups b", "it lacks")
+        await servers.expect(11, "triage --sys-context sys --backups b", "it lacks")
         await servers.rebuild()
         await servers.run(f"lifeboat backup system --repo r {logins}")
         await follow_triage(servers, "--backups b", codes=(0, 12))
@@ -33,8 +33,8 @@ async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:
         assert cases["billing/ORDERS"] == "needs-salvage", cases
         gone = [f"stream-gone {name}/ORDERS" for name in ("shop", "billing")]
         await servers.expect(10, "audit --sys-context sys --backups b", *gone)
-        dismissed = "--dismiss shop/ORDERS --dismiss billing/ORDERS"
-        await servers.expect(0, f"triage --sys-context sys --backups b {dismissed}")
+        dismissed = "--accept shop/ORDERS --accept billing/ORDERS"
+        await servers.expect(0, f"triage {logins} --backups b {dismissed}")
 
 
 async def jwt_that_was_rolled_back_is_pushed_again(path: Path) -> None:

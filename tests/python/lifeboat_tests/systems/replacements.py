@@ -17,6 +17,8 @@ from lifeboat_tests.systems.servers import Servers, upstream
 # The account and the name of each source, by its queue.
 SOURCES = {"NEAR": ("shop", "OF_NEAR"), "FAR": ("billing", "OF_FAR")}
 
+HARM = "--allow harmed-copies"
+
 
 async def wait_consumer(client: Plain, queue: str) -> None:
     async def probe() -> None:
@@ -142,7 +144,7 @@ async def copy_is_not_replaced_while_only_it_has_jobs(
         )
         await shop.api("STREAM.DELETE.COPY")
         await servers.expect(
-            0, f"restore stream b/COPY {replace} --dry-run", "from sequence 6 to 15"
+            12, f"restore stream b/COPY {replace} --dry-run", "from sequence 6 to 15"
         )
         await servers.expect(0, f"restore stream b/JOBS {replace}")
         await servers.expect(0, f"restore stream b/COPY {replace} --set max_msgs=-1")
@@ -170,10 +172,10 @@ async def new_life_of_a_copy_keeps_its_jobs(path: Path) -> None:
         for is_restored in (False, True):
             await shop.api("STREAM.DELETE.COPY")
             if is_restored:
-                await servers.expect(0, "restore stream early --context shop")
+                await servers.expect(12, "restore stream early --context shop")
             else:
                 await shop.create("COPY", sources=[{"name": "JOBS"}])
-            await servers.expect(0, f"{replace} --dry-run")
+            await servers.expect(12 if is_restored else 0, f"{replace} --dry-run")
             jobs = await feed(3)
             await servers.expect(15, replace, "only the existing")
             await shop.wait_for("COPY", jobs)
@@ -291,7 +293,9 @@ async def mirror_that_is_ahead_does_not_lengthen_its_queue(path: Path) -> None:
         await servers.expect(0, f"backup system b/1 {logins}")
         await feed(10)
         await shop.api("STREAM.DELETE.JOBS")
-        await servers.expect(12, f"restore system b/1 --include shop/JOBS {logins}")
+        await servers.expect(
+            0, f"restore system b/1 --include shop/JOBS {HARM} {logins}"
+        )
         await servers.expect(
             11, f"triage {logins}", "keep them with a durable consumer"
         )
@@ -331,7 +335,7 @@ async def purge_behind_a_full_source_is_found(path: Path) -> None:
         await billing.create("COPY", sources=[link], max_msgs=5, discard="new")
         await until(probe)
         await servers.expect(0, f"backup system b {servers.logins()}")
-        triage = f"triage --backups b {servers.logins()}"
+        triage = f"triage --backups b {servers.logins()} --allow stream-full"
         assert "does not have" not in (await servers.run(f"lifeboat {triage}")).stdout
         await shop.api("STREAM.PURGE.JOBS")
         loss = "10 messages that its copy COPY does not have"
@@ -357,7 +361,7 @@ async def source_of_a_queue_resumes_as_advised(path: Path) -> None:
         await shop.wait_for("COPY", await shop.publish("JOBS", 5))
         await shop.api("STREAM.DELETE.JOBS")
         advice = "opt_start_seq 1; for a queue as upstream, remove the source"
-        await servers.expect(12, "restore stream b --context shop", advice)
+        await servers.expect(0, f"restore stream b {HARM} --context shop", advice)
         await until(lambda: expect_positions(5))
         result = await servers.expect(11, f"triage {servers.logins()}", advice)
         assert "wait two minutes" not in result.stdout, result

@@ -7,7 +7,7 @@ import json
 import shutil
 from pathlib import Path
 
-from lifeboat_tests.systems.advice import TRIAGE, cases_of
+from lifeboat_tests.systems.advice import GAPS, TRIAGE, cases_of
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json, limits
@@ -157,7 +157,7 @@ async def accounts_without_backups_are_named(path: Path) -> None:
         await follow_triage(servers, "--backups b/shop --context shop")
         for command in ("triage", "audit"):
             for backups in ("b/shop", "part", "rest"):
-                arguments = f"{command} --sys-context sys --backups {backups}"
+                arguments = f"{command} --sys-context sys --backups {backups} {GAPS}"
                 await servers.expect(0, arguments, f"{unsaved}: billing")
 
 
@@ -192,7 +192,7 @@ async def jwts_of_accounts_without_streams_are_missed(path: Path) -> None:
         audit = "audit --sys-context sys --backups b"
         await servers.expect(0, audit, "account-missing rpc")
         assert (
-            "rpc" not in (await servers.expect(0, f"{audit} --dismiss 'rpc/*'")).stdout
+            "rpc" not in (await servers.expect(0, f"{audit} --accept 'rpc/*'")).stdout
         )
         await push(servers.jwts["shop"])
         await servers.expect(0, f"backup system b/2 {servers.logins('shop')}")
@@ -224,7 +224,7 @@ async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None
         ):
             await shop.create(name, num_replicas=3, retention=retention)
             await shop.publish(name, 10)
-        await until(lambda: servers.expect(0, "triage --sys-context sys"))
+        await until(lambda: servers.expect(0, f"triage --sys-context sys {GAPS}"))
         await asyncio.to_thread(servers.processes["n1"].stop)
         shop = await servers.login("shop")
         await shop.api("STREAM.PURGE.JOBS")
@@ -269,7 +269,7 @@ async def copies_are_not_restored_onto_a_new_upstream(path: Path) -> None:
         await shop.create("ORDERS")
         await shop.publish("ORDERS", 15)
         for backups in ("--backups b", "--repo r"):
-            result = await expect_cases(f"{backups} --dismiss shop/ORDERS", "unknown")
+            result = await expect_cases(f"{backups} --accept shop/ORDERS", "unknown")
             result.expect(11, "has other messages than shop/ORDERS")
 
         await servers.expect(0, f"backup system b/2 {servers.logins()}")

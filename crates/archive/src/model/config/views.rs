@@ -109,6 +109,20 @@ impl<'a> StreamConfig<'a> {
         positive(self.field("max_bytes"))
     }
 
+    /// Returns `None` if there is no limit.
+    pub fn max_messages(self) -> Option<u64> {
+        positive(self.field("max_msgs"))
+    }
+
+    /// Whether it rejects new messages at its limits, instead of evicting old ones.
+    pub fn discards_new(self) -> bool {
+        self.field("discard") == "new"
+    }
+
+    pub fn is_sealed(self) -> bool {
+        self.field("sealed") == true
+    }
+
     /// Returns the subjects as they are written. Without any, a stream that is no copy listens on its name.
     pub fn subjects(self) -> impl Iterator<Item = &'a str> {
         self.items("subjects").iter().filter_map(Value::as_str)

@@ -120,6 +120,14 @@ impl Span<'_> {
         } else {
             Doubt::ReplacedConsumers
         };
+        // Consumers with filters leave room for others, which can have come and gone in between.
+        let mut workers = self.later.workers.iter().flatten();
+        if !is_interest
+            && workers.clone().next().is_some()
+            && workers.all(|worker| !worker.receives_all)
+        {
+            return Some(doubt);
+        }
         let mut named = self
             .earlier
             .workers

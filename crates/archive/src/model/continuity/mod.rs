@@ -30,7 +30,7 @@ mod verdict;
 pub use copies::{CopiedContent, CopyDoubt, Fit, LastCopied, SavedUpstream, UpstreamStart};
 pub use history::{find_other_history, has_expired, is_recreated, relate};
 pub use limits::{EXPIRY_SKEW_NS, Fullness, is_expiry_skew};
-pub use positions::{CurrentPosition, LostPosition, SavedPosition, find_lost_position};
+pub use positions::{CurrentPosition, SavedPosition, find_lost_position};
 pub use probes::{Probe, wanted};
 pub use recovery::{count_gap_after, is_loss_undone};
 pub(crate) use remains::{Remains, relate_remains, relate_unordered};

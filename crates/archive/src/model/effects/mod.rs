@@ -18,6 +18,7 @@ mod envelope;
 mod headers;
 mod objects;
 mod present;
+mod replay;
 mod stream_model;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,7 @@ pub use envelope::{Envelope, Rollup};
 pub use headers::{HeaderBlock, exact_header, is_deletion, publisher_id_of};
 pub use objects::{ObjectMeta, ObjectPart, split_object_subject};
 pub use present::{Amount, Held, Present, Removal};
+pub use replay::{Replaced, Replay};
 pub use stream_model::{Meaning, StreamModel};
 
 /// Something whose effect the model does not know.

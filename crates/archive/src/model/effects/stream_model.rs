@@ -107,13 +107,25 @@ impl StreamModel {
         if let Some((name, _)) = config.iter().find(|(name, value)| is_unknown(name, value)) {
             return Err(Unknown::Setting(name.clone()));
         }
+        Ok(Self::read(config))
+    }
 
+    /// Returns a stream that removes messages only by these two rules.
+    pub fn replacing(max_per_subject: Option<u64>, allows_rollups: bool) -> Self {
+        Self {
+            max_per_subject,
+            allows_rollups,
+            ..Self::read(&Map::new())
+        }
+    }
+
+    fn read(config: &Map<String, Value>) -> Self {
         let view = StreamConfig::of(config);
         let field = |name: &str| config.get(name).unwrap_or(&Value::Null);
         let limit = |name: &str| field(name).as_u64().filter(|limit| *limit > 0);
         let transform = field("subject_transform");
         let transformed = transform["src"].as_str().filter(|text| !text.is_empty());
-        Ok(Self {
+        Self {
             meaning: meaning_of(config),
             retention: view.retention(),
             subjects: view.subjects().flat_map(str::parse).collect(),
@@ -134,7 +146,7 @@ impl StreamModel {
             acknowledges: field("no_ack") != true,
             duplicate_window_ns: limit("duplicate_window").unwrap_or(0),
             first_sequence: limit("first_seq").unwrap_or(0),
-        })
+        }
     }
 
     /// Returns the stream as if it evicted old messages for new ones. A server does that when it loads an archive.

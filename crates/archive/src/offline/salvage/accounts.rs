@@ -11,6 +11,7 @@ use super::forks::share_history;
 use super::reading::survey;
 use super::source::Source;
 use crate::model::Identity;
+use crate::model::finding::{Findings, topics};
 use crate::{ReadCallback, START_FILE};
 
 /// The account of the sources that neither name one nor share a message with one that does.
@@ -23,11 +24,11 @@ pub(super) type Streams = BTreeMap<(String, String), Vec<Source>>;
 pub(super) fn by_account(
     mut sources: Vec<Source>,
     selected: Option<&str>,
-    notes: &mut Vec<String>,
+    findings: &mut Findings,
     on_read: Option<&ReadCallback>,
 ) -> Result<Streams> {
     match describe_systems(&sources) {
-        Some(text) if selected.is_some() => notes.push(text),
+        Some(text) if selected.is_some() => findings.add(topics::SALVAGE_REMARK, text),
         Some(text) => {
             let reason = format!(
                 "{text}; salvage them separately, or pass --account if one has replaced the other"
@@ -47,10 +48,10 @@ pub(super) fn by_account(
                 if !has_selected || find_accounts(&sources, &members, on_read)?.contains(selected) {
                     selected.to_owned()
                 } else {
-                    notes.push(format!(
-                        "{} is of account {own}, and is not used",
-                        path.display()
-                    ));
+                    findings.add(
+                        topics::SALVAGE_REMARK,
+                        format!("{} is of account {own}, and is not used", path.display()),
+                    );
                     own
                 }
             }
@@ -58,8 +59,10 @@ pub(super) fn by_account(
             (None, None) => {
                 let accounts = find_accounts(&sources, &members, on_read)?;
                 let has_accounts = sources.iter().any(|one| one.account.is_some());
-                notes
-                    .extend((accounts.is_empty() && has_accounts).then(|| describe_unknown(&path)));
+                findings.add_all(
+                    topics::SALVAGE_REMARK,
+                    (accounts.is_empty() && has_accounts).then(|| describe_unknown(&path)),
+                );
                 match choose(&path, accounts)? {
                     Some(account) => account,
                     None => continue,

@@ -10,11 +10,13 @@ use std::time::UNIX_EPOCH;
 use serde_json::{Map, Value};
 
 use super::options::SalvageOptions;
+use super::plan::Plan;
 use super::report::SalvagedStream;
 use super::source::name_of;
 use super::survey::Survey;
 use crate::StreamMeta;
 use crate::block_archive::config_path;
+use crate::model::finding::topics;
 use crate::model::{count, parse_time_ns, stream_differences};
 
 /// Where the configuration comes from.
@@ -101,17 +103,35 @@ impl<'a> ChosenConfig<'a> {
         self.place == Place::Newest
     }
 
-    /// Adds the choice to a report. `evicted` is the number of messages beyond its limits.
-    pub(super) fn describe(&self, report: &mut SalvagedStream, evicted: u64) {
-        let messages = count(evicted, "message");
-        report.notes.extend(self.doubt.clone());
+    /// Adds the choice to a report.
+    pub(super) fn describe(&self, report: &mut SalvagedStream, plan: &Plan) {
+        let messages = count(plan.evicted, "message");
+        report
+            .findings
+            .add_all(topics::SALVAGE_REMARK, self.doubt.clone());
         match self.place {
-            Place::Older(path) if evicted > 0 => report.missing.push(format!(
-                "the limits in the older configuration of {} leave out {messages}; if they were raised since, pass --config",
-                path.display()
-            )),
-            Place::Older(path) => (report.notes).push(format!("the configuration is the older one of {}", path.display())),
-            Place::Given if evicted > 0 => (report.notes).push(format!("the limits of --config leave out {messages}")),
+            Place::Older(path) if plan.evicted > 0 => {
+                let text = format!(
+                    "the limits in the older configuration of {} leave out {messages}; if they were raised since, pass --config",
+                    path.display()
+                );
+                report.add(topics::NOT_SALVAGED, text);
+            }
+            Place::Older(path) => {
+                let text = format!("the configuration is the older one of {}", path.display());
+                report.add(topics::SALVAGE_REMARK, text);
+            }
+            // A current index shows that the stream still had them.
+            Place::Given if plan.evicted > 0 && plan.is_exact => {
+                let text = format!("the limits of --config leave out {messages}");
+                report.add(topics::NOT_SALVAGED, text);
+            }
+            Place::Given if plan.evicted > 0 => {
+                let text = format!(
+                    "with the limits of --config, the stream had already evicted {messages}"
+                );
+                report.add(topics::SALVAGE_REMARK, text);
+            }
             Place::Given | Place::Newest => {}
         }
     }

@@ -12,6 +12,7 @@ use super::super::consumers::{SaveReason, SavedConsumer};
 use super::retired::{Candidate, find_retired};
 use super::survey::Survey;
 use crate::model::config::ConsumerConfig;
+use crate::model::finding::{Findings, Kind, topics};
 use crate::model::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 use crate::{Consumer, ConsumerState};
 
@@ -22,8 +23,7 @@ pub(super) struct Consumers {
     pub(super) reports: Vec<SavedConsumer>,
     /// The highest sequence that a consumer on a disk has received.
     pub(super) reached: u64,
-    pub(super) missing: Vec<String>,
-    pub(super) notes: Vec<String>,
+    pub(super) findings: Findings,
     pub(super) lost: BTreeSet<String>,
     pub(super) lost_positions: BTreeSet<String>,
 }
@@ -51,7 +51,7 @@ impl Consumers {
     pub(super) fn of(surveys: &[&Survey], stream: &Map<String, Value>) -> Self {
         let mut copies: BTreeMap<String, Copies> = BTreeMap::new();
         for (number, survey) in surveys.iter().enumerate() {
-            add_source((number, survey), &mut copies);
+            add_source(number, survey, &mut copies);
         }
         let mut consumers = Self::default();
         // The counts of backups also include ephemeral consumers.
@@ -64,12 +64,15 @@ impl Consumers {
                 .filter_map(|one| one.state.clone().or_else(|| one.source.backup.state()));
             let counted = states.map(|state| state.consumer_count).max().unwrap_or(0);
             let unknown = counted.saturating_sub(copies.len() as u64);
-            (consumers.missing).extend((unknown > 0).then(|| {
-                format!(
-                    "{} of unknown name can't be found",
-                    count(unknown, "consumer")
-                )
-            }));
+            consumers.findings.add_all(
+                topics::NOT_SALVAGED,
+                (unknown > 0).then(|| {
+                    format!(
+                        "{} of unknown name can't be found",
+                        count(unknown, "consumer")
+                    )
+                }),
+            );
         }
         let last = surveys.first().map_or(0, |newest| newest.last);
         let candidates = copies.values().filter_map(|copies| {
@@ -81,14 +84,18 @@ impl Consumers {
         let retired = find_retired(candidates.collect(), surveys, stream);
         for (name, copies) in &copies {
             let Some(retirement) = retired.get(name.as_str()) else {
-                consumers.notes.extend(copies.describe_absence(surveys));
+                consumers
+                    .findings
+                    .add_all(topics::SALVAGE_REMARK, copies.describe_absence(surveys));
                 consumers.add(name, copies, last);
                 continue;
             };
             let is_lasting = !copies.config.as_ref().is_some_and(Consumer::is_short_lived);
             if let Some(holder) = copies.holders.first().filter(|_| is_lasting) {
                 let holder = &surveys[*holder].source.path;
-                consumers.notes.push(retirement.describe(name, holder));
+                consumers
+                    .findings
+                    .add(topics::SALVAGE_REMARK, retirement.describe(name, holder));
             }
         }
         consumers
@@ -108,9 +115,10 @@ impl Consumers {
         self.reached = received.fold(self.reached, u64::max);
         let Some(mut consumer) = copies.config.clone() else {
             self.lost.insert(name.to_owned());
-            return self
-                .missing
-                .push(format!("consumer {name} is lost; create it again"));
+            return self.findings.add(
+                topics::NOT_SALVAGED,
+                format!("consumer {name} is lost; create it again"),
+            );
         };
         let chosen = copies.choose_state();
         // An emptied file looks like that of a new consumer, which could skip to the end.
@@ -139,13 +147,19 @@ impl Consumers {
             };
             if copies.may_have_lost_state && chosen.is_none() {
                 self.lost_positions.insert(name.to_owned());
-                self.missing.push(format!(
-                    "the position of consumer {name} is lost, so it starts at the first message"
-                ));
+                self.findings.add(
+                    topics::NOT_SALVAGED,
+                    format!(
+                        "the position of consumer {name} is lost, so it starts at the first message"
+                    ),
+                );
             } else if last > 0 {
-                self.notes.push(format!(
-                    "consumer {name} has no stored position, so it starts at the first message"
-                ));
+                self.findings.add(
+                    topics::SALVAGE_REMARK,
+                    format!(
+                        "consumer {name} has no stored position, so it starts at the first message"
+                    ),
+                );
             }
         }
         self.reports.extend(copies.furthest(&consumer, last));
@@ -161,7 +175,7 @@ impl Consumers {
         let takes_all = |consumer: &Consumer| filter_subjects(&consumer.config).all(str::is_empty);
         match retention.policy {
             // An ack floor also passes a message that has reached `max_deliver`.
-            _ if !self.missing.is_empty()
+            _ if self.findings.has(Kind::Incomplete)
                 || self.all.iter().any(|one| one.max_deliver().is_some()) =>
             {
                 0
@@ -243,7 +257,7 @@ impl Copies {
     }
 }
 
-fn add_source((number, survey): (usize, &Survey), all: &mut BTreeMap<String, Copies>) {
+fn add_source(number: usize, survey: &Survey, all: &mut BTreeMap<String, Copies>) {
     let backup = &survey.source.backup;
     for saved in &backup.saved_consumers {
         let is_archived = survey.consumers.iter().any(|one| one.name == saved.name)

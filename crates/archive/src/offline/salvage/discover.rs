@@ -12,6 +12,7 @@ use super::report::SalvageReport;
 use super::search::Search;
 use super::source::Source;
 use crate::ReadCallback;
+use crate::model::finding::topics;
 
 /// Returns the sources of each stream. The report gets what was not read.
 pub(super) fn find_streams(
@@ -44,11 +45,13 @@ pub(super) fn find_streams(
             return Err(OfflineError::invalid(what, "it is not one of the sources"));
         }
     }
-    report.notes.extend(describe_running_servers(&sources));
+    report
+        .findings
+        .add_all(topics::DISK_IN_USE, describe_running_servers(&sources));
     let mut streams = by_account(
         sources,
         options.account.as_deref(),
-        &mut report.notes,
+        &mut report.findings,
         on_read,
     )?;
     streams.retain(|(_, name), _| options.names.matches(name));

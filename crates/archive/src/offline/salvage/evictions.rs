@@ -6,6 +6,7 @@ use super::merge::merged;
 use super::survey::Survey;
 use crate::model::Retention;
 use crate::model::config::StreamConfig;
+use crate::model::effects::{Replay, Rollup, StreamModel};
 use crate::stats::subject_hash;
 use crate::{Archive, Result, Scan, Sequences, StreamMeta, limits};
 
@@ -20,37 +21,36 @@ pub(super) fn replaced(
     let allows_rollups =
         (meta.config.get("allow_rollup_hdrs")).is_some_and(|allows| allows == true);
     let keeps_one = Retention::from_config(&meta.config).per_subject == Some(1);
-    let (mut replaced, mut known) = (Sequences::new(), live.clone());
+    let mut known = live.clone();
     for survey in surveys.iter().filter(|_| !is_exact) {
         known |= &survey.present;
     }
     let may_replace = allows_rollups || (keeps_one && known.len() > live.len());
     if !may_replace {
-        return Ok(replaced);
+        return Ok(Sequences::new());
     }
-    let (archive, mut all, mut by_subject) = (merged(surveys, &known), 0, HashMap::new());
+
+    // A bucket can have millions of subjects, so each is replayed only up to its last rollup or deleted message.
+    let archive = merged(surveys, &known);
+    let mut ends = HashMap::new();
     archive.messages(Some(&known), &mut |message| {
-        // Servers compare the name exactly.
-        let is_rollup = memchr::memmem::find(message.headers, b"\nNats-Rollup:").is_some();
-        let rollup = message
-            .header("Nats-Rollup")
-            .filter(|_| is_rollup && allows_rollups);
-        if rollup == Some("all") {
-            all = message.sequence;
-        } else if rollup == Some("sub") || (keeps_one && !live.contains(message.sequence)) {
-            by_subject.insert(subject_hash(message.subject), message.sequence);
+        let is_rollup = allows_rollups && Rollup::of(message.headers).is_some();
+        if is_rollup || (keeps_one && !live.contains(message.sequence)) {
+            ends.insert(subject_hash(message.subject), message.sequence);
         }
         Ok(())
     })?;
-    if all > 0 || !by_subject.is_empty() {
-        archive.messages(Some(live), &mut |message| {
-            let own = by_subject.get(&subject_hash(message.subject)).copied();
-            replaced
-                .extend((message.sequence < all.max(own.unwrap_or(0))).then_some(message.sequence));
+    let model = StreamModel::replacing(keeps_one.then_some(1), allows_rollups);
+    let mut replay = Replay::new(&model);
+    if !ends.is_empty() {
+        archive.messages(Some(&known), &mut |message| {
+            if ends.get(&subject_hash(message.subject)) >= Some(&message.sequence) {
+                replay.add(&message.envelope());
+            }
             Ok(())
         })?;
     }
-    Ok(replaced)
+    Ok(live - replay.finish().remaining(live))
 }
 
 /// Returns the messages that were evicted if the deleted ones still counted for the limits. Blocks do not record which came first.

@@ -18,6 +18,7 @@ mod forks;
 mod merge;
 mod options;
 mod plan;
+mod purges;
 mod ranges;
 mod reading;
 mod report;
@@ -47,14 +48,14 @@ use search::is_account_name;
 /// is lost. A stream that can't be saved has an error in the report, and does not stop the others.
 ///
 /// ```no_run
-/// use lifeboat_archive::offline::{SalvageOptions, salvage};
+/// use lifeboat_archive::internal::offline::{SalvageOptions, salvage};
 ///
 /// let mut options = SalvageOptions::new(["/mnt/n1", "/mnt/n2", "nightly"]);
 /// options.target = Some("saved".into());
 /// for text in salvage(&options, None)?.missing() {
 ///     println!("{text}");
 /// }
-/// # Ok::<(), lifeboat_archive::offline::OfflineError>(())
+/// # Ok::<(), lifeboat_archive::internal::offline::OfflineError>(())
 /// ```
 ///
 /// # Errors

@@ -26,6 +26,8 @@ pub(super) struct Plan {
     pub(super) possibly_revived: u64,
     /// Number of messages beyond the limits of the configuration.
     pub(super) evicted: u64,
+    /// Whether a source shows which messages the stream had at the end.
+    pub(super) is_exact: bool,
 }
 
 /// What the consumers show about the messages.
@@ -117,7 +119,8 @@ impl Plan {
     /// `is_own_config` is whether the configuration is that of the newest source.
     pub(super) fn new(
         surveys: &[Survey],
-        (meta, is_own_config): (&StreamMeta, bool),
+        meta: &StreamMeta,
+        is_own_config: bool,
         consumed: Consumed,
     ) -> Result<Self> {
         let Combined {
@@ -161,6 +164,7 @@ impl Plan {
             largest: 0,
             deleted,
             evicted,
+            is_exact: is_exact(surveys),
         };
         plan.measure()?;
         let retention = Retention::from_config(&meta.config);

@@ -7,27 +7,39 @@ use serde::Serialize;
 
 use crate::Sequences;
 use crate::model::count;
+use crate::model::finding::{Findings, Kind, Topic, topics};
 
 /// What was saved, and what is lost.
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct SalvageReport {
     /// The streams, by account and name.
     pub streams: Vec<SalvagedStream>,
     /// The paths that were not read, each with the reason. They can have more.
     pub skipped: Vec<String>,
-    /// Additional information about the sources, in sentences.
-    pub notes: Vec<String>,
+    /// The findings about the sources that concern no single stream.
+    #[serde(skip)]
+    pub findings: Findings,
 }
 
 impl SalvageReport {
+    /// Returns the findings of all streams, each after the name of its stream, and those about the sources.
+    pub fn all_findings(&self) -> Findings {
+        let mut all = Findings::default();
+        for stream in &self.streams {
+            let mut findings = Findings::default();
+            findings.add_all(topics::NOT_SALVAGED, stream.error.clone());
+            findings.extend(stream.findings.clone());
+            let findings = findings.prefixed(&format!("stream {}", stream.stream));
+            all.extend(findings.of_stream(&format!("{}/{}", stream.account, stream.stream)));
+        }
+        all.add_all(topics::NOT_SALVAGED, self.describe_skipped());
+        all.extend(self.findings.clone());
+        all
+    }
+
     /// Describes everything that is missing, each after the name of its stream, and what was not read.
     pub fn missing(&self) -> Vec<String> {
-        let all = self.streams.iter().flat_map(|one| {
-            let missing = one.error.iter().chain(&one.missing);
-            missing.map(move |text| format!("stream {}: {text}", one.stream))
-        });
-        all.chain(self.describe_skipped()).collect()
+        self.all_findings().texts(Kind::Incomplete)
     }
 
     pub(super) fn describe_skipped(&self) -> impl Iterator<Item = String> {
@@ -37,7 +49,6 @@ impl SalvageReport {
 
 /// The salvage of one stream.
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct SalvagedStream {
     /// Name of the account.
     pub account: String,
@@ -63,21 +74,38 @@ pub struct SalvagedStream {
     pub deleted: u64,
     /// Number of messages that are left out because newer ones or the limits have removed them.
     #[serde(skip)]
-    #[doc(hidden)]
     pub replaced: u64,
     /// Number of saved messages that may have been deleted.
     pub possibly_revived: u64,
-    /// Everything that is missing, in sentences: these sequences, consumers and positions.
-    pub missing: Vec<String>,
-    /// Additional information, in sentences.
-    pub notes: Vec<String>,
+    /// What is missing or uncertain, and how the sources were combined.
+    #[serde(skip)]
+    pub findings: Findings,
     /// What each source has.
     pub sources: Vec<SourceSummary>,
 }
 
+impl SalvagedStream {
+    /// Describes the sequences, consumers and positions that are missing.
+    pub fn missing(&self) -> Vec<String> {
+        self.findings.texts(Kind::Incomplete)
+    }
+
+    /// Returns the sentences of all other findings.
+    pub fn notes(&self) -> Vec<String> {
+        let others = self
+            .findings
+            .iter()
+            .filter(|finding| finding.kind() != Kind::Incomplete);
+        others.map(ToString::to_string).collect()
+    }
+
+    pub(super) fn add(&mut self, topic: Topic, text: impl Into<String>) {
+        self.findings.add(topic, text);
+    }
+}
+
 /// Sequences of which no source has a message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LostRange {
     /// The first sequence.
     pub first_sequence: u64,
@@ -121,7 +149,6 @@ impl fmt::Display for LostRange {
 
 /// Two sources with different histories.
 #[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
 pub struct Fork {
     /// The two sources.
     pub sources: [PathBuf; 2],
@@ -152,7 +179,6 @@ impl fmt::Display for Fork {
 
 /// What one source has of a stream.
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct SourceSummary {
     /// The stream's directory, or its backup.
     pub path: PathBuf,
@@ -172,6 +198,5 @@ pub struct SourceSummary {
     pub defects: Vec<String>,
     /// Its messages that are not saved, because a preferred source has another history.
     #[serde(skip)]
-    #[doc(hidden)]
     pub left_out: Sequences,
 }

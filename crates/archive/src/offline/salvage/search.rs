@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::super::account::{AccountFiles, StreamRecord};
 use super::super::backup_files::{BackupFiles, require_key};
 use super::super::error::{OfflineError, Result};
-use super::super::manifest::ManifestFile;
+use super::super::manifest::Manifest;
 use super::super::packed::check_unpacked;
 use super::options::SalvageOptions;
 use super::source::{Source, with_name};
@@ -162,7 +162,8 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         self.search_entries(
-            (path, &name),
+            path,
+            &name,
             entries.map_err(OfflineError::io("reading", path))?,
             depth,
         )
@@ -170,7 +171,8 @@ impl<'a> Search<'a> {
 
     fn search_entries(
         &mut self,
-        (path, name): (&Path, &str),
+        path: &Path,
+        name: &str,
         entries: BTreeSet<PathBuf>,
         depth: usize,
     ) -> Result<()> {
@@ -299,9 +301,9 @@ fn add_backup(path: &Path, options: &SalvageOptions, found: &mut Vec<Source>) ->
     if archives.is_empty() {
         archives.push(path.is_file().then(|| path.to_owned()));
     }
-    let earlier = ManifestFile::read(&layout.manifest())
+    let earlier = Manifest::read(&layout.manifest())
         .ok()
-        .and_then(|file| file.salvage);
+        .and_then(|manifest| manifest.salvage);
     let origin = backup.origin();
     let account = earlier
         .as_ref()

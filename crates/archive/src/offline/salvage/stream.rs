@@ -19,12 +19,14 @@ use super::consumers::Consumers;
 use super::forks::reconcile;
 use super::options::SalvageOptions;
 use super::plan::{Consumed, Plan};
+use super::purges::can_revive_purged_messages;
 use super::reading::survey;
 use super::report::{LostRange, SalvagedStream};
 use super::source::Source;
 use super::survey::{Survey, measure_progress};
 use crate::block_archive::MAX_RECORD_BYTES;
 use crate::model::config::StreamConfig;
+use crate::model::finding::topics;
 use crate::model::{Origin, Retention, count};
 use crate::{
     ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, Sequences, StreamMeta, time_text,
@@ -69,7 +71,7 @@ pub(super) fn salvage_stream(
         reached: consumers.reached,
         completed: consumers.completed(&Retention::from_config(&meta.config)),
     };
-    let mut plan = Plan::new(&surveys, (meta, config.is_newest()), consumed)?;
+    let mut plan = Plan::new(&surveys, meta, config.is_newest(), consumed)?;
     if is_mirror(&meta.config) && !plan.live.is_empty() {
         // A mirror copies its lost end again.
         plan.last_sequence = plan.live.max().unwrap_or(0);
@@ -77,20 +79,20 @@ pub(super) fn salvage_stream(
     for consumer in &mut consumers.all {
         consumer.reset_to_end(plan.last_sequence);
     }
-    report.missing = describe(&plan.lost);
-    let ambiguous = agreement.ambiguous & &plan.live;
-    for sequence in ambiguous.iter().take(DESCRIBED_RANGES) {
-        let text = format!("the subject of sequence {sequence} {AMBIGUOUS}");
-        report.missing.push(text);
-    }
-    report.missing.append(&mut consumers.missing);
-    report.notes = agreement.notes;
-    report.notes.append(&mut consumers.notes);
+    add_losses(report, &plan, &(agreement.ambiguous & &plan.live));
+    report
+        .findings
+        .add_all(topics::SALVAGE_REMARK, agreement.notes);
+    report.findings.extend(consumers.findings);
     report.consumers = consumers.all.len();
     add_plan(report, &plan);
     add_unsaved(report, offered, &surveys, &agreement.losers);
-    config.describe(report, plan.evicted);
-    add_ends(report, &newest);
+    config.describe(report, &plan);
+    add_ends(
+        report,
+        &newest,
+        can_revive_purged_messages(&plan, &meta.config),
+    );
     let record = SalvageRecord {
         account: Some(report.account.clone()).filter(|account| account != UNKNOWN_ACCOUNT),
         lost_sequences: (plan
@@ -104,15 +106,14 @@ pub(super) fn salvage_stream(
     let (source, format) = rewrite_source(plan, config.meta, consumers.all);
     let (scan, saved) = (&source.scan, &consumers.reports);
     let repeats = describe_repeated_deliveries(&source.archive, scan, &source.meta.config, saved);
-    report.notes.extend(repeats?);
+    report.findings.add_all(topics::SALVAGE_REMARK, repeats?);
     let written = target.map(|target| {
-        write(
-            (report, record),
-            (&source, saved, format),
-            &newest,
-            target,
-            on_read,
-        )
+        let content = Content {
+            source: &source,
+            saved,
+            format,
+        };
+        write(report, record, &content, &newest, target, on_read)
     });
     written.transpose()
 }
@@ -169,6 +170,16 @@ fn describe(lost: &[LostRange]) -> Vec<String> {
         .collect()
 }
 
+fn add_losses(report: &mut SalvagedStream, plan: &Plan, ambiguous: &Sequences) {
+    report
+        .findings
+        .add_all(topics::NOT_SALVAGED, describe(&plan.lost));
+    for sequence in ambiguous.iter().take(DESCRIBED_RANGES) {
+        let text = format!("the subject of sequence {sequence} {AMBIGUOUS}");
+        report.add(topics::NOT_SALVAGED, text);
+    }
+}
+
 fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
     report.messages = plan.live.len();
     (report.first_sequence, report.last_sequence) =
@@ -177,15 +188,16 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
     report.lost.clone_from(&plan.lost);
     if plan.deleted > 0 {
         let messages = count(plan.deleted, "message");
-        report.notes.push(format!(
+        report.add(topics::SALVAGE_REMARK, format!(
             "another source proves the deletion of {messages}; to keep those, salvage without it"
         ));
     }
     if plan.possibly_revived > 0 {
         let messages = count(plan.possibly_revived, "saved message");
-        report.notes.push(format!(
-            "up to {messages} may have been deleted; no source proves it"
-        ));
+        report.add(
+            topics::SALVAGE_REMARK,
+            format!("up to {messages} may have been deleted; no source proves it"),
+        );
     }
 }
 
@@ -208,14 +220,16 @@ fn add_unsaved(
 }
 
 /// Describes what the sources do not show about the end of the stream, and what the newest one lacked already.
-fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
+fn add_ends(report: &mut SalvagedStream, newest: &[&Survey], can_revive: bool) {
     for survey in newest {
         if let Some(set_back) = survey.set_back {
             let text = set_back.describe(survey.source.path.display());
-            match set_back.has_later {
-                true => report.missing.push(text),
-                false => report.notes.push(text),
-            }
+            let topic = if set_back.has_later {
+                topics::NOT_SALVAGED
+            } else {
+                topics::SALVAGE_REMARK
+            };
+            report.add(topic, text);
         }
     }
     let Some(first) = newest.first() else {
@@ -226,7 +240,8 @@ fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
             .missing
             .iter()
             .filter(|_| newest.get(1).is_none_or(|next| next.last < first.last));
-        report.missing.extend(
+        report.findings.add_all(
+            topics::NOT_SALVAGED,
             lacked.map(|text| format!("{} was incomplete: {text}", first.source.path.display())),
         );
     }
@@ -244,26 +259,41 @@ fn add_ends(report: &mut SalvagedStream, newest: &[&Survey]) {
              created again",
             store.last
         );
-        if is_exact {
-            &mut report.notes
+        let topic = if is_exact {
+            topics::SALVAGE_REMARK
         } else {
-            &mut report.missing
-        }
-        .push(text);
+            topics::NOT_SALVAGED
+        };
+        report.add(topic, text);
+    } else if !is_exact && can_revive {
+        let text = "no disk has a current index, so messages that the stream had purged can be among the saved ones";
+        report.add(topics::OUTDATED_INDEX, text);
     } else if !is_exact {
-        report.notes.push(String::from(
-            "no disk has a current index, so newer messages that never reached a disk, and some purges, left no trace",
-        ));
+        let text = "no disk has a current index, as after a crash; the result ends with the last message that reached a disk";
+        report.add(topics::SALVAGE_REMARK, text);
     }
 }
 
+/// What the new backup contains.
+struct Content<'a> {
+    source: &'a RewriteSource,
+    saved: &'a [SavedConsumer],
+    format: ArchiveFormat,
+}
+
 fn write(
-    (report, record): (&SalvagedStream, SalvageRecord),
-    (source, saved, format): (&RewriteSource, &[SavedConsumer], ArchiveFormat),
+    report: &SalvagedStream,
+    record: SalvageRecord,
+    content: &Content<'_>,
     newest: &[&Survey],
     target: &Path,
     on_read: Option<&ReadCallback>,
 ) -> Result<Manifest> {
+    let Content {
+        source,
+        saved,
+        format,
+    } = *content;
     let staging = Staging::create(target)?;
     let path = BackupLayout::at(staging.path()).archive(format);
     let (scan, archive_sha256, archive_bytes) = source.write_file(format, &path, on_read)?;
@@ -282,14 +312,6 @@ fn write(
     let taken_at = stored_at.max(sealed.map(|(_, manifest)| manifest.taken_at.clone()));
     let saved_consumers_sha256 =
         (!saved.is_empty()).then(|| SavedConsumer::write_all(saved, &staging));
-    let manifest = Manifest {
-        metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
-        saved_consumers_sha256: saved_consumers_sha256.transpose()?,
-        missing: report.missing.clone(),
-        server: sealed.and_then(|(_, manifest)| manifest.server.clone()),
-        taken_at: taken_at.unwrap_or_else(|| time_text(Some(source.made_at_ns))),
-        ..Manifest::for_archive(&source.meta.name, &scan, archive_bytes, archive_sha256)
-    };
     let mut origins = newest.iter().map(|one| &one.source.origin);
     let origin = origins.find(|one| one.account == record.account).cloned();
     let mut origin: Origin = origin.unwrap_or_default();
@@ -298,8 +320,19 @@ fn write(
         "`lifeboat salvage` made this backup from {}",
         count(newest.len() as u64, "source")
     );
-    let notes = [made].into_iter().chain(report.notes.iter().cloned());
-    manifest.write_with(&origin, &staging, notes.collect(), Some(record))?;
+    let notes = [made].into_iter().chain(report.notes());
+    let mut manifest = Manifest {
+        metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
+        saved_consumers_sha256: saved_consumers_sha256.transpose()?,
+        missing: report.missing(),
+        server: sealed.and_then(|(_, manifest)| manifest.server.clone()),
+        taken_at: taken_at.unwrap_or_else(|| time_text(Some(source.made_at_ns))),
+        notes: Some(notes.collect()),
+        salvage: Some(record),
+        origin,
+        ..Manifest::for_archive(&source.meta.name, &scan, archive_bytes, archive_sha256)
+    };
+    manifest.write(&staging)?;
     staging.commit(on_read)?;
     Ok(manifest)
 }

@@ -11,7 +11,6 @@ const REGULAR_MESSAGES: u64 = 10;
 const REGULAR_US: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Activity {
     /// Not set for guests.
     roles: Option<Roles>,
@@ -66,7 +65,6 @@ impl ConsumerUse {
 
 /// A consumer that the application needs, and of which it has processed nothing since the last step.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct SilentConsumer {
     pub name: AppConsumer,
     /// Whether the application has found another consumer of the stream since.
@@ -260,7 +258,7 @@ impl Activity {
 
     /// Whether the drill has never started it, like the clients at the addresses of a lab. Their messages are checked, but
     /// they need not do anything.
-    pub fn is_guest(&self) -> bool {
+    pub(crate) fn is_guest(&self) -> bool {
         self.roles.is_none()
     }
 

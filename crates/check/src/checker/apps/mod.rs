@@ -9,7 +9,8 @@ pub use activity::{Activity, SilentConsumer};
 pub use metrics::{AppMetrics, LostRange};
 pub(crate) use resumption::{AppCheck, last_disruption};
 
-use super::draft::{Draft, Part, Subject};
+use super::draft::{Draft, Subject};
+use super::finding::Part;
 use super::state::Model;
 use crate::history::{AppEvent, DRIVER, InstanceChange, InstanceEvent, SENDER};
 use crate::model::FindingKind;

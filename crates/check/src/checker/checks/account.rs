@@ -13,10 +13,7 @@ use crate::history::{
     ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
 };
 use crate::model::ConsumerRules;
-use lifeboat_archive::model::count;
-
-/// The most names of undeclared streams in a finding.
-const MAX_NAMES: usize = 10;
+use lifeboat_archive::internal::model::{count, list_names};
 
 const MISSING: &str = "it no longer exists, according to the servers";
 const UNDELETED: &str = "it should stay deleted, but it exists";
@@ -136,10 +133,8 @@ fn mention_undeclared(streams: &[String], report: &mut Draft) {
     if streams.is_empty() {
         return;
     }
-    let shown = streams.iter().take(MAX_NAMES).map(String::as_str);
-    let more = (streams.len() > MAX_NAMES).then_some("…");
-    let names: Vec<_> = shown.chain(more).collect();
-    let (all, names) = (count(streams.len() as u64, "stream"), names.join(", "));
+    let all = count(streams.len() as u64, "stream");
+    let names = list_names(streams);
     let text = format!("the account also has {all} that the scenario does not declare: {names}");
     report.drill().mention(FindingKind::Undeclared, &text);
 }

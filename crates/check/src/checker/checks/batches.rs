@@ -60,7 +60,7 @@ impl StreamCheck<'_> {
         let Some((id, sent)) = self.stream.sent.get_key_value(id) else {
             return false;
         };
-        let message = AckedMessage::at((sent.event, sent.at_us), id, sent.subject, sequence);
+        let message = AckedMessage::at(sent.event, sent.at_us, id, sent.subject, sequence);
         self.deletion_of(&message).is_some() || self.may_remove(&message)
     }
 }

@@ -2,17 +2,34 @@
 //!
 //! These checks run last. What an earlier failure may explain is only mentioned, so that one cause stays one failure.
 
-use crate::checker::draft::{Draft, Part};
-use crate::checker::finding::FindingKind;
+use crate::checker::draft::Draft;
+use crate::checker::finding::{FindingKind, Part};
 use crate::checker::index::HistoryIndex;
-use crate::history::ClusterState;
+use crate::history::GroupName;
 use crate::model::TestResult;
 
 pub(super) fn check(index: &HistoryIndex<'_>, report: &mut Draft) {
     let Some(state) = index.final_cluster else {
         return;
     };
-    check_replicas(state, index.allows_unhealthy, report);
+    for (group, shortfall) in state.missing_replicas() {
+        report_group(
+            group,
+            &shortfall.to_string(),
+            index.allows_unhealthy,
+            report,
+        );
+    }
+    if index.has_lasting_disagreement {
+        for disagreement in state.disagreements() {
+            report_group(
+                &disagreement.leader.group,
+                &disagreement.to_string(),
+                index.allows_unhealthy,
+                report,
+            );
+        }
+    }
 
     let has_failed = report
         .findings
@@ -33,28 +50,23 @@ pub(super) fn check(index: &HistoryIndex<'_>, report: &mut Draft) {
     }
 }
 
-fn check_replicas(state: &ClusterState, allows_unhealthy: bool, report: &mut Draft) {
-    for (group, shortfall) in state.missing_replicas() {
-        let stream = Part::Stream(group.stream.clone());
-        let part = group.consumer.as_ref().map_or_else(
-            || stream.clone(),
-            |name| Part::consumer(&group.stream, name),
-        );
-        let failures = report
-            .findings
-            .iter()
-            .filter(|finding| finding.result == TestResult::Fail);
-        let has_failed = failures
-            .flat_map(|finding| &finding.parts)
-            .any(|failed| *failed == stream || *failed == part);
+fn report_group(group: &GroupName, text: &str, allows_unhealthy: bool, report: &mut Draft) {
+    let stream = Part::Stream(group.stream.clone());
+    let part = group.consumer.as_ref().map_or_else(
+        || stream.clone(),
+        |name| Part::consumer(&group.stream, name),
+    );
+    let failures = report
+        .findings
+        .iter()
+        .filter(|finding| finding.result == TestResult::Fail);
+    let has_failed = failures
+        .flat_map(|finding| &finding.parts)
+        .any(|failed| *failed == stream || *failed == part);
 
-        match allows_unhealthy || has_failed {
-            true => report
-                .about(part)
-                .mention(FindingKind::ReplicaCount, &shortfall.to_string()),
-            false => report
-                .about(part)
-                .fail(FindingKind::ReplicaCount, &shortfall.to_string()),
-        }
+    if allows_unhealthy || has_failed {
+        report.about(part).mention(FindingKind::ReplicaCount, text);
+    } else {
+        report.about(part).fail(FindingKind::ReplicaCount, text);
     }
 }

@@ -7,7 +7,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::checker::state::{ExpectedState, Model, StreamCheck};
 use crate::history::{BucketValue, Event};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// One read of all keys of a bucket.
 struct BucketRead<'a> {
@@ -100,10 +100,15 @@ impl<'a> BucketRead<'a> {
 
     /// Whether a message must be stored when the bucket is read.
     fn must_be_stored(&self, message: &AckedMessage<'_>) -> bool {
-        let (check, place) = (self.check, (Some(message.sequence), message.subject));
+        let check = self.check;
         check.expected_state_at(message, self.start) == ExpectedState::Stored
             && !check.is_expired(message, self.end_us)
-            && !check.is_removed(message, place, check.end())
+            && !check.is_removed(
+                message,
+                Some(message.sequence),
+                message.subject,
+                check.end(),
+            )
     }
 
     /// Returns why a value is wrong. `newest` is the message with the expected value.

@@ -7,6 +7,7 @@ mod conditions;
 mod configuration;
 mod consumers;
 mod copies;
+mod creation_time;
 mod earlier_restores;
 mod filters;
 mod kv_bucket;
@@ -57,6 +58,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) {
             stream.check_copies(out);
             stream.check_completed_jobs(out);
             stream.check_limits(out);
+            stream.check_creation_time(out);
         }
     }
     cluster::check(model.index, report);

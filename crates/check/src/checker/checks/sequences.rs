@@ -56,7 +56,7 @@ impl<'a> StreamCheck<'a> {
             Some(AckedMessage {
                 acked_by: ack.stream.as_deref(),
                 domain: ack.domain.as_deref(),
-                ..AckedMessage::at((event, 0), PROBE, "", ack.sequence)
+                ..AckedMessage::at(event, 0, PROBE, "", ack.sequence)
             })
         })
     }

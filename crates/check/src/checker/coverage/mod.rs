@@ -9,18 +9,22 @@ use std::collections::BTreeMap;
 pub use part::Coverage;
 
 use super::apps::AppCheck;
-use super::draft::{Draft, Part};
+use super::draft::Draft;
+use super::finding::Part;
 use super::state::{Model, StreamCheck};
 use crate::history::AppEvent;
 use crate::model::TestResult;
 use consumers::of_consumer;
-use lifeboat_archive::model::count;
-use streams::of_stream;
+use lifeboat_archive::internal::model::count;
+use streams::{of_stream, require_known_backup};
 
 /// Lists all parts. If the scenario allows no gaps, each makes the result inconclusive.
 pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Vec<Coverage> {
     let mut lines = Vec::new();
     for check in model.streams() {
+        if model.index.requires_evidence && model.index.must_check_except.is_none() {
+            require_known_backup(check, report);
+        }
         lines.push((
             Some(Part::Stream(check.stream.name.to_owned())),
             of_stream(check),

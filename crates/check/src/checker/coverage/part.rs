@@ -26,7 +26,6 @@ pub struct Coverage {
     pub checked: String,
     /// The number of acknowledged messages that no replica stores, by reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[doc(hidden)]
     pub absent: BTreeMap<Reason, u64>,
     /// What was not checked, each with the reason.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::part::{Coverage, UNKNOWN_CONFIGURATION};
+use crate::checker::draft::{Draft, Subject};
 use crate::checker::state::{Reason, StreamCheck, stricter_setting};
 use crate::history::{CommandRecord, OBSERVED};
 use crate::model::StreamSource;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
+
+const UNKNOWN_BACKUP: &str =
+    "whether its newest backup was restored, because it has several and no step names one";
 
 pub(super) fn of_stream(check: StreamCheck<'_>) -> Coverage {
     let stream = check.stream;
@@ -69,16 +73,28 @@ pub(super) fn of_stream(check: StreamCheck<'_>) -> Coverage {
     part
 }
 
-/// Describes what the drill has not proved of the way in which a stream came back.
-fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
+/// Whether another program has restored a stream from one of several backups.
+fn is_backup_unknown(check: StreamCheck<'_>) -> bool {
     let stream = check.stream;
     let unnamed = (stream.restores.last()).filter(|last| last.backup == OBSERVED);
+    // A restore saves the stream that it replaces, so a snapshot of the same step does not count.
+    let step_at = |event| check.index.step_at(event);
+    (unnamed.zip(stream.other_backup))
+        .is_some_and(|(restore, other)| step_at(other) < step_at(restore.start))
+}
+
+/// Without the backup, the drill can require only the messages of the oldest one.
+pub(super) fn require_known_backup(check: StreamCheck<'_>, report: &mut Draft) {
+    if is_backup_unknown(check) {
+        Subject::stream(report, check.stream.name)
+            .not_checked(&format!("not checked: {UNKNOWN_BACKUP}"));
+    }
+}
+
+/// Describes what the drill has not proved of the way in which a stream came back.
+fn recovery_gaps(check: StreamCheck<'_>) -> impl Iterator<Item = String> {
     let gaps = [
-        (
-            (unnamed.zip(stream.other_backup))
-                .is_some_and(|(restore, other)| other < restore.start),
-            "whether its newest backup was restored, because it has several and no step names one",
-        ),
+        (is_backup_unknown(check), UNKNOWN_BACKUP),
         (
             check.has_restarted_without_loss(),
             "whether its messages survive, because it came back as a new stream when it had none to lose",

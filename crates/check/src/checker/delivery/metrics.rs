@@ -29,7 +29,7 @@ pub struct DeliveryMetrics {
     pub waiting: u64,
     /// Messages that a worker has received more than once.
     pub delivered_again: u64,
-    /// Acknowledged messages whose work was not done. Not set unless the test has reported the work.
+    /// Acknowledged messages whose work was not done. Not set unless the test has reported the work, or the work is a message.
     pub not_processed: Option<u64>,
     /// Messages whose work was done more than once. Not set unless the test has reported the work.
     pub processed_again: Option<u64>,
@@ -85,7 +85,8 @@ impl DeliveryMetrics {
             given_up: problems.count(Harm::GivenUp),
             waiting: problems.count(Harm::Waiting),
             delivered_again,
-            not_processed: (has_report || not_processed > 0).then_some(not_processed),
+            not_processed: (has_report || problems.has_onward_work || not_processed > 0)
+                .then_some(not_processed),
             processed_again: has_report.then(|| problems.count(Harm::ProcessedAgain)),
             unknown: problems.count(Harm::Unknown) + problems.count(Harm::PossibleRepeat),
             orders: index

@@ -21,6 +21,7 @@ pub use story::{MessageStory, Moment, Party};
 
 use super::draft::Draft;
 use super::state::Model;
+use crate::history::DeliveryGuarantee;
 use problem::{Harm, Problems};
 use service::Service;
 
@@ -50,6 +51,10 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
                 .drill()
                 .not_checked("`ordered` was not checked, because the work was not reported");
         }
+        let needs_work = index.requires_evidence && expected == DeliveryGuarantee::ExactlyOnce;
+        if needs_work && !has_report && has_hidden_work(&service, &problems) {
+            report.drill().not_checked("`exactly-once` was not checked, because the work was not reported; report it with `processed` or `report_work`, or set `unchecked = \"anything\"`");
+        }
         if service.journeys().next().is_none()
             && !(service.uses_buckets && (has_report || index.service.has_orders))
         {
@@ -67,4 +72,21 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
         wording::add_findings(&problems, expected, &index.service, report);
     }
     Some(DeliveryMetrics::of(&service, &problems))
+}
+
+/// Whether workers had messages, and the recording does not show what they did with them.
+fn has_hidden_work(service: &Service<'_>, problems: &Problems<'_>) -> bool {
+    let used = || {
+        service
+            .streams
+            .iter()
+            .filter(|stream| !stream.journeys.is_empty())
+    };
+    // Without the IDs of orders, any stream that has no worker can hold the results.
+    let has_results = if service.index.service.has_orders {
+        problems.has_onward_work
+    } else {
+        used().any(|stream| stream.workers.is_empty())
+    };
+    !has_results && used().any(|stream| !stream.workers.is_empty())
 }

@@ -11,7 +11,7 @@ use super::service::{Service, ServiceStream};
 use crate::checker::index::{EventNumber, WorkReport};
 use crate::checker::state::{Entry, Fate, Journey, Work, Worker};
 use crate::history::{AppEvent, SENDER};
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 /// If one in this many orders has an onward message, all need one. Only a few go to a stream for failures.
 const ONWARD_SHARE: usize = 3;
@@ -245,6 +245,7 @@ fn check_onward_messages<'a>(
     if forwarded.count() * ONWARD_SHARE < orders.len() {
         return;
     }
+    problems.has_onward_work = !orders.is_empty();
     for order in orders {
         let jobs = order.jobs();
         let mut subjects = BTreeSet::new();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::checker::draft::Part;
+use crate::checker::finding::Part;
 use crate::checker::index::Attempt;
 use crate::checker::state::{Journey, Sending};
 use crate::history::{DeliveryGuarantee, PullState};
@@ -174,6 +174,8 @@ pub(super) struct Problems<'a> {
     pub(super) list: Vec<Problem<'a>>,
     /// The IDs whose missing work has a cause already.
     pub(super) omitted: BTreeSet<&'a str>,
+    /// Whether the work of the orders is a message, so that the recording shows it.
+    pub(super) has_onward_work: bool,
 }
 
 impl<'a> Problems<'a> {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::timeline::Timeline;
-use crate::checker::draft::Part;
+use crate::checker::finding::Part;
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Journey, Model, Worker};
 use crate::model::is_bucket;
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 
 pub(super) struct Service<'a> {
     pub(super) index: &'a HistoryIndex<'a>,

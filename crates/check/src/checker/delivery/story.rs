@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::problem::{Example, Harm, Problem};
 use super::service::Service;
-use crate::checker::draft::Part;
+use crate::checker::finding::Part;
 use crate::checker::index::Attempt;
 use crate::history::{
     AccountFact, AppAck, AppEvent, CallFate, DependencyCall, Event, InstanceChange, InstanceEvent,

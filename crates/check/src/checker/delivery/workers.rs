@@ -9,7 +9,7 @@ use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Work, Worker};
 use crate::history::{AppConsumer, AppEvent, DRIVER, Event, FaultKind, SENDER};
 use crate::model::ConsumerRules;
-use lifeboat_archive::model::RetentionPolicy;
+use lifeboat_archive::internal::model::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     let lacks_connection = lacks_connection(service.index);

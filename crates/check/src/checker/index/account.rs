@@ -17,6 +17,8 @@ pub(crate) struct AccountIndex<'a> {
     pub(crate) undeclared: &'a [String],
     /// Whether it kept messages for longer than servers take to remove completed ones.
     pub(crate) has_leftovers: bool,
+    /// The creation time that the servers report at the end, in nanoseconds since 1970.
+    pub(crate) created_ns: Option<i64>,
     /// The probes of the stream, and of its consumers with their names.
     pub(crate) probes: Vec<(EventNumber, Option<&'a str>, &'a ProbeOutcome)>,
 }

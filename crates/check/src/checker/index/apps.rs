@@ -7,7 +7,7 @@ use super::events::{AckedMessage, Client, EventNumber, Key, UnknownPublish, even
 use super::service::Attempt;
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
-use lifeboat_archive::model::{Digest, Fingerprint};
+use lifeboat_archive::internal::model::{Digest, Fingerprint};
 
 /// The events of all applications.
 #[derive(Debug, Default)]
@@ -79,7 +79,7 @@ impl<'a> HistoryIndex<'a> {
                     .take_back_deletion(app, &consumer.name);
             }
             AppEvent::Published(publish) => {
-                return self.add_app_publish((event, at_us), app, publish);
+                return self.add_app_publish(event, at_us, app, publish);
             }
             AppEvent::Removed(removal) => {
                 return self.stream(&removal.stream).removals.add(event, removal);
@@ -109,7 +109,13 @@ impl<'a> HistoryIndex<'a> {
         (self.stream(&consumer.stream).app_events).push((event, app, &consumer.name, what));
     }
 
-    fn add_app_publish(&mut self, at: (EventNumber, u64), app: &'a str, publish: &'a AppPublish) {
+    fn add_app_publish(
+        &mut self,
+        event: EventNumber,
+        at_us: u64,
+        app: &'a str,
+        publish: &'a AppPublish,
+    ) {
         self.apps.subjects.insert(&publish.subject);
         let ack = match &publish.outcome {
             PublishOutcome::Acknowledged(ack) => ack,
@@ -122,7 +128,7 @@ impl<'a> HistoryIndex<'a> {
                     id: None,
                     payload: (!publish.is_counter).then_some(publish.payload),
                     sent_at_us: publish.sent_at_us,
-                    ended_event: closed.unwrap_or(at.0),
+                    ended_event: closed.unwrap_or(event),
                 });
                 return *self.apps.unknown.entry(publish.payload).or_default() += 1;
             }
@@ -140,17 +146,17 @@ impl<'a> HistoryIndex<'a> {
         } else {
             publish.sent_at_us
         };
-        let earlier = events_before(&self.events[..at.0], sent_at_us);
+        let earlier = events_before(&self.events[..event], sent_at_us);
         if let Some(bytes) = publish.bytes {
             self.stream(stream).sizes.add(1, 1, bytes);
         }
         self.stream(stream).acknowledged.push(AckedMessage {
-            key: Key::Recorded(at.0),
+            key: Key::Recorded(event),
             client: Client::App(app, publish),
             domain: ack.domain.as_deref(),
             sent_event: earlier.saturating_sub(1),
             sent_at_us,
-            ..AckedMessage::at(at, id, &publish.subject, ack.sequence)
+            ..AckedMessage::at(event, at_us, id, &publish.subject, ack.sequence)
         });
     }
 

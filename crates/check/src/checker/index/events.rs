@@ -6,7 +6,7 @@ use std::fmt;
 use serde_json::{Map, Value};
 
 use crate::history::{AppPublish, ConsumerState, TimedEvent};
-use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_archive::internal::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The number of an event in its history. Checkers compare these numbers to order events.
 pub(crate) type EventNumber = usize;
@@ -78,9 +78,10 @@ pub struct AckedMessage<'a> {
 }
 
 impl<'a> AckedMessage<'a> {
-    /// A message of the workload that counts as sent and acknowledged at one event, given with its time.
+    /// A message of the workload that counts as sent and acknowledged at one event.
     pub(crate) fn at(
-        (event, at_us): (EventNumber, u64),
+        event: EventNumber,
+        at_us: u64,
         id: &'a str,
         subject: &'a str,
         sequence: u64,
@@ -264,7 +265,6 @@ impl Restore<'_> {
 
 /// The replica of a stream on one node.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Replica<'a> {
     pub messages: Vec<&'a Fingerprint>,
     pub defects: &'a [String],

@@ -1,8 +1,8 @@
 //! Adds the final state of replicas, and the facts about the account, to the index.
 
-use super::HistoryIndex;
 use super::events::{EventNumber, Replica, ReplicaState};
-use crate::checker::draft::Part;
+use super::{HistoryIndex, parse_time_ns};
+use crate::checker::finding::Part;
 use crate::compat::remarks::parse_unjudged;
 use crate::history::{AccountFact, Event};
 
@@ -108,6 +108,11 @@ impl<'a> HistoryIndex<'a> {
             AccountFact::Command(record) => self.commands.push((number, record)),
             AccountFact::FinalCluster(state) => self.final_cluster = Some(state),
             AccountFact::UnhealthyAllowed => self.allows_unhealthy = true,
+            AccountFact::EvidenceRequired => self.requires_evidence = true,
+            AccountFact::AgreementTimedOut => self.has_lasting_disagreement = true,
+            AccountFact::CreationTime { stream, at } => {
+                self.stream(stream).account.created_ns = parse_time_ns(at);
+            }
             AccountFact::ServerVersion { version } => self.server_versions.push(version.clone()),
             AccountFact::RepeatsAllowed => self.allows_repeats = true,
             AccountFact::UnusedAccount { name } => self.unused_accounts.push(name),
@@ -164,8 +169,9 @@ impl<'a> HistoryIndex<'a> {
                 ttl,
             } => {
                 self.initial_ids.insert(&message.id);
-                let at = (number, self.events[number].at_us);
-                (self.stream(stream)).add_initial(at, message, *age_us, ttl.as_deref());
+                let at_us = self.events[number].at_us;
+                self.stream(stream)
+                    .add_initial(number, at_us, message, *age_us, ttl.as_deref());
             }
             _ => {}
         }

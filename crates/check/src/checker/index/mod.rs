@@ -34,16 +34,15 @@ pub(crate) use settings::CreatedConsumer;
 pub use stream::StreamIndex;
 pub(crate) use timeline::{Listing, Occasion, Report, Response};
 
-use crate::checker::draft::Part;
+use crate::checker::finding::Part;
 use crate::history::{ClusterState, CommandRecord, Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
-use lifeboat_archive::model::ConsumerPosition;
+use lifeboat_archive::internal::model::ConsumerPosition;
 use power::PowerIndex;
 
 /// The index of a whole history.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct HistoryIndex<'a> {
     pub(crate) events: &'a [TimedEvent],
     pub streams: BTreeMap<&'a str, StreamIndex<'a>>,
@@ -79,6 +78,10 @@ pub struct HistoryIndex<'a> {
     pub(crate) max_destroyed: Option<u64>,
     pub(crate) allows_repeats: bool,
     pub(crate) allows_unhealthy: bool,
+    /// See [`crate::history::AccountFact::EvidenceRequired`].
+    pub(crate) requires_evidence: bool,
+    /// Whether the drill has waited in vain for the members of a group to agree on their leader.
+    pub(crate) has_lasting_disagreement: bool,
     pub(crate) final_cluster: Option<&'a ClusterState>,
     /// In the order in which they first ran. Histories before format 5 have none.
     pub server_versions: Vec<String>,
@@ -125,6 +128,14 @@ impl<'a> HistoryIndex<'a> {
     /// Whether a step could not run or did not finish, or the drill was aborted.
     pub(crate) fn has_ended_early(&self) -> bool {
         self.is_aborted || self.is_step_running
+    }
+
+    /// Whether the drill was aborted before it had a stream, an application or a step.
+    pub(crate) fn has_never_begun(&self) -> bool {
+        self.is_aborted
+            && self.step_starts.is_empty()
+            && self.streams.is_empty()
+            && self.apps.events.is_empty()
     }
 
     /// Returns the start of the first step after an event, or the end of the history.

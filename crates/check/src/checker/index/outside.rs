@@ -133,7 +133,7 @@ impl<'a> HistoryIndex<'a> {
                 backup,
                 began_us,
                 ended_us,
-            } => self.add_outside_restore(name, backup, (*began_us, *ended_us)),
+            } => self.add_outside_restore(name, backup, *began_us, *ended_us),
         }
     }
 
@@ -167,7 +167,8 @@ impl<'a> HistoryIndex<'a> {
         &mut self,
         name: &'a str,
         backup: &'a str,
-        (began_us, ended_us): (u64, u64),
+        began_us: u64,
+        ended_us: u64,
     ) {
         let start = self.event_at(began_us);
         // A server can stop the stream before it has sent the advisory of its deletion.

@@ -15,13 +15,12 @@ use super::settings::SettingsIndex;
 use super::timeline::Timeline;
 use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
 use crate::model::{Routing, StreamId};
-use lifeboat_archive::model::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_archive::internal::model::{ConsumerPosition, Digest, Fingerprint};
 
 /// The events of one stream.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct StreamIndex<'a> {
-    /// Its account and name: see [`StreamId`].
+    /// Its account and name: see `StreamId`.
     pub name: &'a str,
     /// The messages that the workload sent, by id.
     pub(crate) sent: BTreeMap<&'a str, SentMessage<'a>>,
@@ -244,20 +243,27 @@ impl<'a> StreamIndex<'a> {
 
     pub(super) fn add_initial(
         &mut self,
-        at: (EventNumber, u64),
+        event: EventNumber,
+        at_us: u64,
         message: &'a Fingerprint,
         age_us: u64,
         ttl: Option<&'a str>,
     ) {
         (self.settings.initial).insert((message.sequence, message.time_ns));
         self.acknowledged.push(AckedMessage {
-            key: Key::Recorded(at.0),
+            key: Key::Recorded(event),
             client: Client::Initial {
                 message,
                 age_us,
                 ttl,
             },
-            ..AckedMessage::at(at, &message.id, &message.subject, message.sequence)
+            ..AckedMessage::at(
+                event,
+                at_us,
+                &message.id,
+                &message.subject,
+                message.sequence,
+            )
         });
     }
 
@@ -282,7 +288,7 @@ impl<'a> StreamIndex<'a> {
                     domain: ack.domain.as_deref(),
                     sent_event: sent.map_or(number, |sent| sent.event),
                     sent_at_us: sent.map_or(0, |sent| sent.at_us),
-                    ..AckedMessage::at((number, at_us), id, subject, ack.sequence)
+                    ..AckedMessage::at(number, at_us, id, subject, ack.sequence)
                 });
             }
             PublishOutcome::Rejected { reason } => {

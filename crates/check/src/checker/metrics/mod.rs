@@ -11,12 +11,12 @@ use std::time::Duration;
 pub use losses::{LostMessage, StreamLosses, count_consumed, losses};
 pub use outage::{WriteOutage, write_outage};
 pub use recovery_point::RecoveryMetrics;
-pub use recovery_time::{recovery_span, waited_span};
+pub use recovery_time::recovery_span;
 
 use super::draft::{Draft, Subject};
 use super::finding::FindingKind;
 use super::state::Model;
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 use outage::outages_by_region;
 
 /// Measures both times and compares them with their limits.
@@ -50,7 +50,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> RecoveryMetrics {
             let advice = match model.streams().any(|stream| stream.has_unexpected_loss()) {
                 true => "",
                 false => {
-                    ". Restore only the lost streams, and stop the publishers until the restore has finished"
+                    ". Restore only the lost streams, and stop the publishers until the restore has finished. To accept the loss, set `max_destroyed` in [expect]"
                 }
             };
             let text = format!(

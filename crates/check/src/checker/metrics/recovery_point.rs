@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::checker::index::{AckedMessage, Fault, HistoryIndex, Listing, StreamIndex};
+use crate::checker::index::{AckedMessage, EventNumber, Fault, HistoryIndex, Listing, StreamIndex};
 use crate::checker::state::{Fate, Model, StreamCheck};
 use crate::history::LossScope;
 
 /// More metrics of a drill.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct RecoveryMetrics {
     /// Recovery point: the time from the acknowledgement of the oldest lost message until the fault. Not set without a
     /// fault, if a stream could not be read, or if one has nothing left from before the fault.
@@ -32,6 +31,7 @@ impl RecoveryMetrics {
         for check in model.streams() {
             let destroyed_before = metrics.destroyed_in_recovery;
             let has_survived = survivors(check);
+            let recovery_start = start_of_recovery(check);
             let lost = check
                 .messages_with(Fate::is_loss)
                 .chain(check.lost_copies());
@@ -44,7 +44,9 @@ impl RecoveryMetrics {
                     continue;
                 };
                 if fault.end_event.is_some_and(|end| message.sent_event > end) {
-                    metrics.destroyed_in_recovery += 1;
+                    let is_destroyed =
+                        message.sent_event >= recovery_start || has_survived(message);
+                    metrics.destroyed_in_recovery += u64::from(is_destroyed);
                 } else {
                     metrics.destroyed_in_recovery += u64::from(has_survived(message));
                     oldest_us = oldest_us.max(fault.start_us.saturating_sub(message.acked_at_us));
@@ -67,6 +69,44 @@ impl RecoveryMetrics {
         metrics.recovery_point_seconds = is_known.then_some(oldest.as_secs_f64());
         (metrics, harmed)
     }
+}
+
+/// Returns the event from which only the recovery can have removed new messages.
+///
+/// A disaster can have several parts. If n1 and then n2 lose their disks, the second loss takes the messages from in between.
+/// A stream that has come back empty is past its disaster, whatever follows. A deletion in the step of the restore belongs
+/// to the recovery.
+fn start_of_recovery(check: StreamCheck<'_>) -> EventNumber {
+    let (index, stream) = (check.index, check.stream);
+    let (Some(first), Some(restore)) = (disaster(index, stream), stream.restores.last()) else {
+        return 0;
+    };
+    let faults = index
+        .faults
+        .iter()
+        .filter(|fault| fault.start_event < restore.start);
+    // The stream acknowledges messages until the deletion arrives, so the blow lasts to the end of its step.
+    let next_step = |event: &EventNumber| index.step_starts.iter().find(|start| *start > event);
+    let deletions = stream.delete_events.iter().filter_map(next_step);
+    let deletions = deletions.copied().filter(|end| *end < restore.start);
+    let last_blow = faults
+        .filter_map(|fault| fault.end_event)
+        .chain(deletions)
+        .max();
+
+    let messages = || {
+        stream
+            .acknowledged
+            .iter()
+            .filter(|message| message.has_new_sequence())
+    };
+    let earlier = messages().filter(|message| message.acked_event < first.start_event);
+    let highest = earlier.map(|message| message.sequence).max();
+    let renumbered = messages().find(|message| {
+        message.sent_event > first.start_event && Some(message.sequence) <= highest
+    });
+    let restart = renumbered.map_or(EventNumber::MAX, |message| message.sent_event);
+    last_blow.unwrap_or(0).min(restart)
 }
 
 /// Returns whether the stream still had a message when the command began that replaced it.

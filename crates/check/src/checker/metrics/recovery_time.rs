@@ -108,12 +108,6 @@ fn first_disaster<'a>(index: &'a HistoryIndex<'_>) -> Option<&'a Fault> {
     after_backup().or(index.faults.first())
 }
 
-/// Returns the times of the first fault and of the last step that found a stream recovered.
-pub fn waited_span(lost: LossScope, index: &HistoryIndex<'_>) -> Option<(u64, u64)> {
-    let fault = (index.faults.first()).filter(|_| lost != LossScope::BeforeFault)?;
-    Some((fault.start_us, index.recovered_at_us?))
-}
-
 /// Returns when the consumers of a recovered stream had their leaders, and were not paused. Other checks report one that never returns.
 fn consumers_back_at(
     index: &HistoryIndex<'_>,

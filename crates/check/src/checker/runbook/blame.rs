@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use crate::checker::causes::{
     JUMPS, LOSSES, has_jump_of_app, has_snapshot, is_left_out_of_backup, purging_step,
 };
-use crate::checker::draft::{Draft, DraftFinding, Part};
-use crate::checker::finding::FindingKind;
+use crate::checker::draft::Draft;
+use crate::checker::finding::{Finding, FindingKind, Part};
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Model, StreamCheck};
 use crate::history::{Clue, CommandRecord};
@@ -37,7 +37,7 @@ pub(super) enum Mistake<'a> {
     RolledBack(BTreeSet<&'a str>),
     ConsumersMissing(BTreeSet<&'a str>),
     /// A restored stream or its consumer is not as it was saved.
-    Changed(&'a DraftFinding),
+    Changed(&'a Finding),
 }
 
 pub(super) fn commands<'a>(index: &HistoryIndex<'a>) -> Vec<Command<'a>> {
@@ -103,11 +103,11 @@ impl<'a> Command<'a> {
 /// The streams at the end of a drill, and what is wrong with them.
 struct Aftermath<'a> {
     model: &'a Model<'a>,
-    failures: Vec<&'a DraftFinding>,
+    failures: Vec<&'a Finding>,
 }
 
 impl<'a> Aftermath<'a> {
-    fn of_kinds(&self, kinds: &[FindingKind]) -> impl Iterator<Item = &'a DraftFinding> {
+    fn of_kinds(&self, kinds: &[FindingKind]) -> impl Iterator<Item = &'a Finding> {
         self.failures
             .iter()
             .copied()
@@ -172,7 +172,7 @@ impl<'a> Aftermath<'a> {
     fn find_wrong_restore(&self) -> Option<Mistake<'a>> {
         let rolled_back = self.streams_with(&[FindingKind::Destroyed]);
         let without_consumers = self.streams_with(&[FindingKind::ConsumerMissing]);
-        let is_of_restored_stream = |finding: &&DraftFinding| {
+        let is_of_restored_stream = |finding: &&Finding| {
             let mut streams = finding
                 .parts
                 .iter()

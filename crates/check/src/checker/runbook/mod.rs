@@ -15,7 +15,6 @@ use crate::history::Clue;
 /// The command of a step from which the failures of a drill follow.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct RunbookFailure {
     /// Number of the step.
     pub step: usize,
@@ -59,11 +58,25 @@ pub(super) fn find_failure(model: &Model<'_>, report: &Draft) -> Option<RunbookF
 
 /// States where the drill was kinder to a command than production is.
 pub(super) fn check_scope(index: &HistoryIndex<'_>, report: &mut Draft) {
+    // If no step says which command restores, any of them can be the runbook.
+    let mut restores = index.streams.values().flat_map(|stream| &stream.restores);
+    let is_runbook_unmarked = index.requires_evidence
+        && restores.any(|restore| restore.outside.is_some())
+        && index
+            .commands
+            .iter()
+            .all(|(_, record)| record.restores.is_none());
     for command in blame::commands(index) {
-        let is_of_runbook = command.record.backup.is_some() || command.record.restores.is_some();
+        let is_of_runbook = is_runbook_unmarked
+            || command.record.backup.is_some()
+            || command.record.restores.is_some();
         for clue in &command.record.clues {
             let text = format!("step {}: {}", command.step, wording::describe(clue));
-            if matches!(clue, Clue::UnknownCredentials { .. }) {
+            let is_wrong_user =
+                *clue == Clue::UnlistedLogin || (*clue == Clue::DrillUser && is_of_runbook);
+            if matches!(clue, Clue::UnknownCredentials { .. })
+                || (is_wrong_user && index.requires_evidence)
+            {
                 report.drill().not_checked(&text);
             } else if wording::is_leniency(clue) && (is_of_runbook || *clue != Clue::DrillUser) {
                 report.drill().mention(FindingKind::OutOfScope, &text);

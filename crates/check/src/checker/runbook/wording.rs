@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::model::list_names;
+use lifeboat_archive::internal::model::list_names;
 
 use super::blame::{Blame, Mistake};
 use crate::history::{Bar, Clue, Denial};
@@ -127,6 +127,7 @@ pub(super) fn is_leniency(clue: &Clue) -> bool {
             | Clue::OtherServer
             | Clue::Confined { .. }
             | Clue::ReplacedLogin
+            | Clue::UnlistedLogin
             | Clue::ScopedUser { .. }
             | Clue::HiddenTool { .. }
             | Clue::AbsentFile { .. }
@@ -168,6 +169,9 @@ pub(super) fn describe(clue: &Clue) -> String {
         ),
         Clue::ReplacedLogin => String::from(
             "permissions were not checked, because the drill does not know the command's user; set `config` or `credentials` in [cluster]",
+        ),
+        Clue::UnlistedLogin => String::from(
+            "permissions were not checked, because the command's login is none of the users in `config` or `credentials`; let it use the drill's login, and name its user with `user` in the step",
         ),
         Clue::UnknownCredentials { name } => format!(
             "the permissions of user {name} were not applied; add its file to `credentials` in [cluster]"

@@ -6,7 +6,7 @@ use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::AppRemoval;
 use crate::model::matches;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 impl<'a> StreamCheck<'a> {
     /// Returns the expected state of an acknowledged message at the end of the drill.
@@ -86,7 +86,7 @@ impl<'a> StreamCheck<'a> {
                         Some(own.acked_at_us) < one.certain_until_us
                             && self.state.stored.contains(&own.key)
                     };
-                    self.has_newer(message, (*event, one), keep, had)
+                    self.has_newer(message, *event, one, keep, had)
                 })
         });
         certain.map(|(event, _)| event).min()
@@ -130,7 +130,8 @@ impl<'a> StreamCheck<'a> {
     pub(crate) fn is_removed(
         &self,
         message: &AckedMessage<'_>,
-        (sequence, subject): (Option<u64>, &str),
+        sequence: Option<u64>,
+        subject: &str,
         moment: Moment<'_>,
     ) -> bool {
         let (until, is_open) = (moment.until, moment.has_open_requests);
@@ -169,7 +170,7 @@ impl<'a> StreamCheck<'a> {
             let unknown =
                 self.index.apps.unknown.values().sum::<u64>() + self.stream.unknown.len() as u64;
             let needed = keep.saturating_sub(unknown + self.state.unrecorded);
-            !self.has_newer(message, (event, purge), needed, |_| true)
+            !self.has_newer(message, event, purge, needed, |_| true)
         })
     }
 
@@ -177,7 +178,8 @@ impl<'a> StreamCheck<'a> {
     fn has_newer(
         &self,
         message: &AckedMessage<'_>,
-        (event, purge): (EventNumber, &AppRemoval),
+        event: EventNumber,
+        purge: &AppRemoval,
         number: u64,
         counts: impl Fn(&AckedMessage<'_>) -> bool,
     ) -> bool {

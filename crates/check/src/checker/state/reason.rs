@@ -78,7 +78,6 @@ impl Fate {
 )]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-#[doc(hidden)]
 pub enum Reason {
     /// Nothing explains it.
     Lost,

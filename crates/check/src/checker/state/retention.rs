@@ -6,7 +6,7 @@ use super::moments::Moment;
 use super::reason::Reason;
 use super::stream::StreamCheck;
 use crate::checker::index::AckedMessage;
-use lifeboat_archive::model::{Retention, RetentionPolicy};
+use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
 
 /// A message as one stream holds it. A copy can have another sequence and subject than the original.
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +53,7 @@ impl<'a> StreamCheck<'a> {
             Some(Reason::Consumed)
         } else if self.is_expired(message, at_us.unwrap_or_else(|| self.read_at_us())) {
             Some(Reason::Expired)
-        } else if self.is_removed(message, (sequence, subject), moment) {
+        } else if self.is_removed(message, sequence, subject, moment) {
             Some(Reason::Deleted)
         } else {
             None

@@ -12,13 +12,12 @@ use crate::checker::index::{
 };
 use crate::checker::rules::{Rules, StreamRules};
 use crate::model::{StreamId, StreamSource};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::{
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::{
     Digest, Fingerprint, Retention, RetentionPolicy, upstream_configs, upstreams,
 };
 
 /// The streams that a scenario declares, and those that its applications use.
-#[doc(hidden)]
 pub struct Model<'a> {
     pub(crate) rules: &'a Rules,
     pub(crate) index: &'a HistoryIndex<'a>,

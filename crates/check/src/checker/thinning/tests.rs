@@ -110,8 +110,8 @@ fn a_thinned_history_passes_only_if_the_whole_one_does_with_the_same_metrics() {
             events.iter().cloned().for_each(visit);
             Ok::<(), Infallible>(())
         });
-        if let Some((thinned, _)) = thinned {
-            assert_eq!(thinned, whole, "seed {seed}");
+        if let Some(thinned) = thinned {
+            assert_eq!(thinned.report, whole, "seed {seed}");
             confirmed += 1;
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lifeboat_harness::{Node, ProxyLogin, TappedProxies};
+use parking_lot::Mutex;
 
 use super::dependencies::DependencyProxy;
 use super::held_messages::HeldMessages;
@@ -13,7 +14,6 @@ use super::instances::{Ending, Instances};
 use super::recording::{Declarations, Recording, Wiring};
 use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
-use crate::environment::locked::Locked;
 use crate::environment::patience::wait_at_most;
 use crate::history::AppEvent;
 use crate::spec::AppSpec;
@@ -28,8 +28,8 @@ pub(crate) struct App {
     pub(crate) authority: Option<PathBuf>,
     recording: Arc<Recording>,
     /// Unset at the end of the drill.
-    proxies: Locked<Option<TappedProxies>>,
-    dependencies: Locked<Vec<DependencyProxy>>,
+    proxies: Mutex<Option<TappedProxies>>,
+    dependencies: Mutex<Vec<DependencyProxy>>,
     /// Held while its instances change, so that a restart does not fill a gap that a fault has made.
     pub(crate) turn: tokio::sync::Mutex<()>,
 }
@@ -39,7 +39,8 @@ impl App {
     pub(crate) async fn bind(
         spec: &AppSpec,
         addresses: usize,
-        (login, authority): (ProxyLogin, Option<PathBuf>),
+        login: ProxyLogin,
+        authority: Option<PathBuf>,
         wiring: Wiring,
     ) -> io::Result<Self> {
         let recording = Recording::new(spec, Declarations::default(), wiring);
@@ -70,8 +71,8 @@ impl App {
             spec,
             authority,
             recording,
-            proxies: Locked::default(),
-            dependencies: Locked::default(),
+            proxies: Mutex::default(),
+            dependencies: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
         };
         *app.proxies.lock() = Some(proxies);

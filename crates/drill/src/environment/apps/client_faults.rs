@@ -4,18 +4,18 @@ use std::time::{Duration, Instant};
 
 use lifeboat_harness::{Cue, Direction, Passage};
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::service_faults::ServiceFaults;
 use super::trap::{Aim, Effect, Trap};
-use crate::environment::locked::Locked;
 use crate::history::{AccountFact, AppEvent, Event, SENDER, ServiceFact};
 use crate::interception::{Candidate, Interceptor, Judge, Targets, Treatment};
 use crate::spec::{MessageKind, StreamSpec};
 use crate::traffic::frames::Message;
 
 #[derive(Default)]
-pub(crate) struct ClientFaults(Locked<State>);
+pub(crate) struct ClientFaults(Mutex<State>);
 
 #[derive(Default)]
 struct State {

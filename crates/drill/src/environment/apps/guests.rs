@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lifeboat_harness::{Cluster, Node, ProxyLogin, Result, TappedProxies};
+use parking_lot::Mutex;
 
 use super::app::App;
 use super::recording::{Declarations, Recording, Wiring};
-use crate::environment::locked::Locked;
 use crate::spec::AppSpec;
 
 pub(crate) struct Guests {
@@ -17,7 +17,7 @@ pub(crate) struct Guests {
     /// Not set if the cluster has the users of production, whose logins have to stay as they are.
     login: Option<ProxyLogin>,
     /// An address for each node, by the node's own URL, which outlasts restarts and new names.
-    addresses: Locked<BTreeMap<String, TappedProxies>>,
+    addresses: Mutex<BTreeMap<String, TappedProxies>>,
 }
 
 impl Guests {
@@ -34,7 +34,7 @@ impl Guests {
             app: Arc::new(App::new(spec, None, Arc::clone(&recording), proxies)),
             recording,
             login,
-            addresses: Locked::default(),
+            addresses: Mutex::default(),
         })
     }
 

@@ -4,11 +4,10 @@ use std::sync::Weak;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use futures_util::future::join_all;
-use lifeboat_harness::observed::ProcessGroup;
+use lifeboat_harness::internal::ProcessGroup;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-
-use crate::environment::locked::Locked;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ending {
@@ -19,7 +18,7 @@ pub(crate) enum Ending {
 #[derive(Default)]
 pub(crate) struct Instances {
     newest: AtomicU32,
-    running: Locked<Vec<Instance>>,
+    running: Mutex<Vec<Instance>>,
 }
 
 struct Instance {

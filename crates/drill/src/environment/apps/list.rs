@@ -6,21 +6,21 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use lifeboat_harness::Node;
 use lifeboat_wait::{Probe, until};
+use parking_lot::Mutex;
 
 use super::app::App;
 use super::client_faults::ClientFaults;
 use super::guests::Guests;
 use super::recording::Wiring;
 use crate::checker::Activity;
-use crate::environment::locked::Locked;
 use crate::environment::step_error::{Outcome, failed, not_run};
 use crate::history::{AppEvent, HistoryWriter};
 use crate::spec::Setup;
 
 pub(crate) struct Apps {
     pub(crate) wiring: Wiring,
-    named: Locked<Vec<Arc<App>>>,
-    guests: Locked<Option<Arc<Guests>>>,
+    named: Mutex<Vec<Arc<App>>>,
+    guests: Mutex<Option<Arc<Guests>>>,
 }
 
 impl Apps {
@@ -31,8 +31,8 @@ impl Apps {
                 faults: Arc::new(ClientFaults::new(&setup.streams)),
                 checks_delivery: setup.checks_delivery,
             },
-            named: Locked::default(),
-            guests: Locked::default(),
+            named: Mutex::default(),
+            guests: Mutex::default(),
         }
     }
 

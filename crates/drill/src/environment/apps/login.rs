@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use lifeboat_archive::files;
+use lifeboat_archive::internal::files;
 use lifeboat_harness::{Cluster, Credentials, LoginProblem, ProxyLogin, ProxyTls};
 
 use crate::access::{Certificates, TlsRules};

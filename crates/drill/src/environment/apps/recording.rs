@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::discriminant;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
-use lifeboat_archive::model::Digest;
+use lifeboat_archive::internal::model::Digest;
 use lifeboat_harness::{Cue, Direction, LoginProblem, Passage, Tap};
+use parking_lot::Mutex;
 
 use super::client_faults::{ClientFaults, Owner};
 use super::held_messages::HeldMessages;
@@ -136,7 +137,7 @@ impl Recording {
     }
 
     pub(super) fn tap(self: &Arc<Self>) -> Box<dyn Tap> {
-        self.state().open_taps += 1;
+        self.state.lock().open_taps += 1;
         Box::new(Connection {
             recording: Arc::clone(self),
             instance: self.instances.newest(),
@@ -146,24 +147,24 @@ impl Recording {
     }
 
     pub(super) fn record(&self, what: AppEvent) {
-        self.write(&mut self.state().activity, what);
+        self.write(&mut self.state.lock().activity, what);
     }
 
     pub(super) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {
-        read(&self.state().activity)
+        read(&self.state.lock().activity)
     }
 
     pub(super) fn requests<T>(&self, read: impl FnOnce(&Requests) -> T) -> T {
-        read(&self.state().requests)
+        read(&self.state.lock().requests)
     }
 
     pub(super) fn held_messages<T>(&self, read: impl FnOnce(&HeldMessages) -> T) -> T {
-        read(&self.state().held)
+        read(&self.state.lock().held)
     }
 
     /// When the newest publish was sent whose payload no stream has acknowledged yet.
     pub(super) fn last_unsettled_publish_us(&self) -> Option<u64> {
-        let state = self.state();
+        let state = self.state.lock();
         let open = state
             .requests
             .open_publishes()
@@ -183,19 +184,19 @@ impl Recording {
 
     /// Whether a connection is open, even without a login.
     pub(super) fn has_open_taps(&self) -> bool {
-        self.state().open_taps > 0
+        self.state.lock().open_taps > 0
     }
 
     /// Describes why a connection was not logged in, unless the history has a cause already.
     pub(super) fn login_hint(&self) -> Option<String> {
-        let problems = &self.state().login_problems;
+        let problems = &self.state.lock().login_problems;
         let clearest = (problems.iter()).min_by_key(|one| **one == LoginProblem::Abandoned);
         let clearest = clearest.filter(|_| !problems.iter().any(is_refusal));
         clearest.map(|problem| explain(problem, &self.spec))
     }
 
     fn add_login_problem(&self, problem: &LoginProblem) {
-        let state = &mut *self.state();
+        let state = &mut *self.state.lock();
         let mut known = state.login_problems.iter();
         if known.any(|known| discriminant(known) == discriminant(problem)) {
             return;
@@ -228,7 +229,7 @@ impl Recording {
             held,
             events,
             ..
-        } = &mut *self.state();
+        } = &mut *self.state.lock();
         let checks_delivery = requests.contents.is_some();
         read(requests, &mut |what| {
             let is_for_clients =
@@ -254,10 +255,6 @@ impl Recording {
                 self.write(activity, AppEvent::Unrecorded { reason });
             }
         });
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -319,6 +316,6 @@ impl Tap for Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.recording.follow(|_, sink| self.session.close(sink));
-        self.recording.state().open_taps -= 1;
+        self.recording.state.lock().open_taps -= 1;
     }
 }

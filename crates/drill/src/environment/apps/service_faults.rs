@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use lifeboat_harness::Cue;
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::instances::Instances;
 use super::poison::Poison;
-use crate::environment::locked::Locked;
 use crate::history::{AppConsumer, AppDelivery, AppEvent, CallFate};
 use crate::interception::{Candidate, Treatment};
 use crate::spec::MessageKind;
@@ -74,7 +74,7 @@ pub(super) enum CallTreatment {
 
 pub(crate) struct ServiceFaults {
     instances: Arc<Instances>,
-    state: Locked<State>,
+    state: Mutex<State>,
     /// How long the work of a message takes longer. It depends on `ack_wait`, so calls wait until that is known.
     delay: watch::Sender<Option<Duration>>,
     /// Closes all connections to dependencies.
@@ -124,7 +124,7 @@ impl ServiceFaults {
     pub(super) fn new(instances: Arc<Instances>) -> Self {
         Self {
             instances,
-            state: Locked::default(),
+            state: Mutex::default(),
             delay: watch::Sender::default(),
             resets: watch::Sender::default(),
         }

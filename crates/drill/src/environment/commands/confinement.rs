@@ -34,17 +34,21 @@ pub(crate) fn check_confinement(setup: &Setup) -> Result<Option<String>, String>
             path.display()
         ));
     }
-    if check_support().is_ok() {
+    if setup.step_commands.is_empty() || check_support().is_ok() {
         Ok(None)
     } else if may_go_unconfined(setup) {
         Ok(Some(String::from(
             "the scripts run unconfined, because this kernel can't confine them",
         )))
     } else {
-        Err(format!(
-            "this kernel can't confine the scripts, which takes Landlock in Linux 6.7 or later; to run them with all your rights, pass --allow-unconfined to `drill run`, or set {ALLOW_UNCONFINED}=1"
-        ))
+        Err(describe_lack_of_support())
     }
+}
+
+fn describe_lack_of_support() -> String {
+    format!(
+        "this kernel can't confine the scripts, which takes Landlock in Linux 6.7 or later; to run them with all your rights, pass --allow-unconfined to `drill run`, or set {ALLOW_UNCONFINED}=1"
+    )
 }
 
 fn may_go_unconfined(setup: &Setup) -> bool {
@@ -58,8 +62,13 @@ impl DrillContext<'_> {
         let Some(exceptions) = self.setup.confinement.exceptions() else {
             return Ok(None);
         };
-        if may_go_unconfined(self.setup) && check_support().is_err() {
-            return Ok(None);
+        // A lab gets its scripts after the start.
+        if check_support().is_err() {
+            return if may_go_unconfined(self.setup) {
+                Ok(None)
+            } else {
+                Err(io::Error::other(describe_lack_of_support()))
+            };
         }
 
         let mut paths = vec![home.to_owned()];
@@ -74,6 +83,10 @@ impl DrillContext<'_> {
         let paths = paths.iter().map(std::fs::canonicalize);
 
         let mut ports = self.drill_servers().ports();
+        // A rule of Landlock has no host, and production listens on the fixed port of an application too.
+        for port in self.apps.named().iter().filter_map(|app| app.spec.port) {
+            ports.remove(&port);
+        }
         ports.extend(&exceptions.ports);
         Ok(Some(Enclosure {
             grants: Grants {

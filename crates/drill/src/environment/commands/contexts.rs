@@ -1,11 +1,10 @@
 //! Writes contexts for the `nats` CLI, separate from those of the user.
 
 use std::ffi::OsString;
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
 use lifeboat_harness::Credentials;
 use serde_json::{Value, json};
 
@@ -145,9 +144,5 @@ fn write_context(home: &Path, name: &str, fields: &Value) -> io::Result<()> {
 /// Replaces a file atomically. The CLI takes its default address in place of a context that is half written.
 fn write_private(path: &Path, text: &str) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(0o600);
-    let unfinished = path.with_extension("new");
-    options.open(&unfinished)?.write_all(text.as_bytes())?;
-    fs::rename(unfinished, path)
+    write_atomically(path, text.as_bytes(), PRIVATE_MODE)
 }

@@ -1,7 +1,7 @@
 //! Finds in the output of a confined command what the kernel has denied.
 //!
 //! The kernel tells only the program, as the error `EACCES`. Most programs print that with a path or an address, such as
-//! `mkdir: cannot create directory '/backups/monday': Permission denied`.
+//! `mkdir: cannot create directory '/backups/monday': Permission denied`. A denied hard link gives `EXDEV` instead.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -16,6 +16,7 @@ const MAX_CLUES: usize = 3;
 const MAX_LINES: usize = 200;
 const QUOTES: [char; 5] = ['\'', '"', '`', '‘', '’'];
 const DENIED: [&str; 2] = ["permission denied", "eacces"];
+const CROSS_DEVICE: [&str; 2] = ["cross-device link", "exdev"];
 /// `curl` prints no reason.
 const NOT_CONNECTED: [&str; 2] = ["failed to connect", "couldn't connect"];
 /// These need the right to change the directory that has the path.
@@ -44,6 +45,12 @@ impl Enclosure {
         let mut exceptions = self.exceptions.clone();
         let barrier = if is_denied_signal(line) {
             Barrier::Process
+        } else if mentions(line, &CROSS_DEVICE) {
+            let path = self.find_linked_file(line)?;
+            exceptions
+                .write
+                .push(grant_for(&path, true).display().to_string());
+            Barrier::Link(path.display().to_string())
         } else if let Some(address) = find_address(line) {
             if self.grants.ports.contains(&address.port) {
                 return None;
@@ -71,15 +78,26 @@ impl Enclosure {
         Some(Clue::Confined { barrier, setting })
     }
 
+    /// Programs print the two paths of a link in either order. Only the original exists.
+    fn find_linked_file(&self, line: &str) -> Option<PathBuf> {
+        let printed = find_paths(line).into_iter();
+        let mut paths = printed.map(|path| normalize(&self.directory.join(path)));
+        paths.find(|path| path.symlink_metadata().is_ok() && !self.is_granted(path))
+    }
+
     /// A file that can't be read, or a script that can't be run, gives the same error without any confinement.
     fn is_barred(&self, path: &Path) -> bool {
+        !self.is_granted(path) && !is_denied_anyway(path)
+    }
+
+    fn is_granted(&self, path: &Path) -> bool {
         let existing = path.ancestors().find_map(|place| place.canonicalize().ok());
         let is_granted = |grant: &PathBuf| {
             existing
                 .as_ref()
                 .is_some_and(|place| place.starts_with(grant))
         };
-        !self.grants.paths.iter().any(is_granted) && !is_denied_anyway(path)
+        self.grants.paths.iter().any(is_granted)
     }
 }
 
@@ -89,7 +107,8 @@ struct Address<'a> {
 }
 
 fn is_suspect(line: &str) -> bool {
-    mentions(line, &DENIED) || mentions(line, &NOT_CONNECTED) || is_denied_signal(line)
+    let errors = [DENIED, CROSS_DEVICE, NOT_CONNECTED];
+    mentions(line, errors.as_flattened()) || is_denied_signal(line)
 }
 
 fn is_denied_signal(line: &str) -> bool {
@@ -285,6 +304,14 @@ mod tests {
     fn address_is_named_with_the_line_that_allows_it(#[case] output: &str) {
         let expected = r#"Address("10.0.0.7:4222") confine = { ports = [4222] }"#;
         assert_eq!(describe(output), [expected]);
+    }
+
+    #[rstest]
+    #[case("cp: cannot create hard link 'work/new' to 'backups/old': Invalid cross-device link")]
+    #[case("OSError: [Errno 18] Invalid cross-device link: 'backups/old' -> 'work/new'")]
+    fn original_of_a_hard_link_is_named(#[case] line: &str) {
+        let expected = r#"Link("DIR/backups/old") confine = { write = ["DIR/backups"] }"#;
+        assert_eq!(describe(line), [expected]);
     }
 
     #[rstest]

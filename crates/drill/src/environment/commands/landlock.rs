@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 
+use lifeboat_harness::internal::close_other_descriptors;
 use tokio::process::{Child, Command};
 
 /// What a confined process may do. It may read and run everything.
@@ -17,6 +18,8 @@ pub(super) struct Grants {
 }
 
 pub(super) fn spawn_confined(command: &mut Command, grants: &Grants) -> io::Result<Child> {
+    // The kernel checks a file only when it is opened.
+    close_other_descriptors(command)?;
     let runtime = tokio::runtime::Handle::current();
     in_own_thread(|| {
         restrict_thread(grants)?;

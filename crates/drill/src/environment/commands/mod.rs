@@ -18,8 +18,11 @@ pub(crate) use launch::Launch;
 pub(crate) use process::RunningCommand;
 pub use wrappers::DrillServers;
 
+use std::io;
+
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
+use crate::access::{Secrets, insert_secrets};
 use contexts::secrets_of;
 use output::OutputLog;
 
@@ -28,24 +31,37 @@ impl DrillContext<'_> {
     pub(crate) fn start_command(&self, launch: &Launch<'_>) -> Outcome<RunningCommand> {
         let start = || {
             let surroundings = self.surroundings(launch)?;
-            let clusters = self.clusters.all();
-            let logins =
-                clusters.flat_map(|one| one.accounts().iter().chain([one.system_credentials()]));
-            let secrets = logins
-                .chain(self.setup.access.logins())
-                .flat_map(secrets_of)
-                .collect();
+            let text = insert_secrets(&launch.command.text).map_err(io::Error::other)?;
+            let secrets = self.secrets(&text);
             let log = OutputLog::open(&self.artifacts.command_log(launch.label), secrets)?;
-            RunningCommand::start(
-                &launch.command.text,
-                &self.setup.command_directory,
-                surroundings,
-                log,
-            )
+            RunningCommand::start(&text, &self.setup.command_directory, surroundings, log)
         };
         start().map_err(|error| {
             let directory = self.setup.command_directory.display();
             not_run(format!("cannot start a command in {directory}: {error}"))
         })
+    }
+
+    /// Returns what the output of a command must not show: the user's secrets, and the logins of the drill.
+    pub(crate) fn secrets(&self, command: &str) -> Secrets {
+        let mut secrets = Secrets::inherited();
+        secrets.learn(command);
+        for other in self.setup.commands() {
+            secrets.learn(&other.text);
+        }
+        let clusters = self.clusters.all();
+        let logins = clusters.flat_map(|cluster| {
+            cluster
+                .accounts()
+                .iter()
+                .chain([cluster.system_credentials()])
+        });
+        let values = logins
+            .chain(self.setup.access.logins())
+            .flat_map(secrets_of);
+        for (number, value) in values.enumerate() {
+            secrets.add(&format!("LOGIN_{number}"), &value);
+        }
+        secrets
     }
 }

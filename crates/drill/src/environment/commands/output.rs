@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
+use crate::access::Secrets;
+
 /// Beyond this size, the file only gets the last lines.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 /// Longer lines are split.
@@ -19,12 +21,12 @@ pub(super) struct OutputLog {
     path: PathBuf,
     file: File,
     bytes: u64,
-    secrets: Vec<String>,
+    secrets: Secrets,
     last: VecDeque<String>,
 }
 
 impl OutputLog {
-    pub(super) fn open(path: &Path, secrets: Vec<String>) -> io::Result<Self> {
+    pub(super) fn open(path: &Path, secrets: Secrets) -> io::Result<Self> {
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         let mut options = OpenOptions::new();
         let file = options.create(true).append(true).mode(0o600).open(path)?;
@@ -51,10 +53,7 @@ impl OutputLog {
             if !matches!(line.read_until(b'\n', &mut bytes).await, Ok(1..)) {
                 return;
             }
-            let mut line = String::from_utf8_lossy(&bytes).into_owned();
-            for secret in &self.secrets {
-                line = line.replace(secret, "***");
-            }
+            let line = self.secrets.mask(&String::from_utf8_lossy(&bytes));
             if self.bytes < MAX_FILE_BYTES {
                 self.bytes += line.len() as u64;
                 let _written = self.file.write_all(line.as_bytes());

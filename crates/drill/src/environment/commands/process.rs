@@ -7,7 +7,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use lifeboat_harness::observed::ProcessGroup;
+use lifeboat_harness::internal::ProcessGroup;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::sync::oneshot;
@@ -18,6 +18,7 @@ use super::landlock::spawn_confined;
 use super::output::OutputLog;
 use super::variables::Surroundings;
 use super::wrappers::read_clues;
+use crate::access::insert_secrets;
 use crate::history::Clue;
 use lifeboat_wait::pause_for;
 
@@ -90,6 +91,7 @@ impl RunningCommand {
 
     /// Prepares a command that ends what this one starts outside of its process group, such as a container.
     pub(crate) fn clean_up_with(&mut self, text: &str, directory: &Path) -> io::Result<()> {
+        let text = insert_secrets(text).map_err(io::Error::other)?;
         let mut command = Command::new(SHELL);
         command
             .args(["-c", &format!("read -r line; {text}")])

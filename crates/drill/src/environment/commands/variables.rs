@@ -7,7 +7,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::{env, io};
 
-use lifeboat_harness::observed::PrivateDirectory;
+use lifeboat_harness::internal::PrivateDirectory;
 use lifeboat_harness::{Cluster, Credentials};
 
 use super::confinement::Enclosure;

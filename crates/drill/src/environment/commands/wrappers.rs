@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, io};
 
-use lifeboat_archive::files::read_settings;
+use lifeboat_archive::internal::files::read_settings;
 use lifeboat_harness::Credentials;
 
 use super::contexts::TlsFiles;
@@ -25,7 +25,7 @@ const REFUSAL: &str = "LIFEBOAT_DRILL_REFUSAL";
 const MAX_NOTES: usize = 10;
 pub(super) const PROGRAM: &str = "lifeboat";
 pub(super) const WRITABLE: &str = "LIFEBOAT_DRILL_WRITABLE";
-pub(super) const SERVERS: &str = lifeboat_engine::jetstream::DRILL_SERVERS_VARIABLE;
+pub(super) const SERVERS: &str = lifeboat_engine::internal::jetstream::DRILL_SERVERS_VARIABLE;
 
 /// The addresses that the commands of a drill may connect to, such as `127.0.0.1:40123`.
 #[derive(Debug)]
@@ -64,7 +64,6 @@ impl DrillServers {
     }
 
     /// Returns where this program can leave files, if it runs in a confined script.
-    #[doc(hidden)]
     pub fn writable_directory() -> Option<PathBuf> {
         env::var_os(WRITABLE).map(PathBuf::from)
     }
@@ -120,9 +119,10 @@ impl Wrappers<'_> {
         let directory = self.home.join("bin");
         fs::create_dir(&directory)?;
         let path = env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
-        let find = |name: &str| -> Option<PathBuf> {
-            let mut files = env::split_paths(&path).map(|directory| directory.join(name));
-            files.find(|file| file.is_absolute() && file.is_file())
+        let find = |name| {
+            which::which_in_global(name, Some(&path))
+                .ok()?
+                .find(|file| file.is_absolute())
         };
         // In the tests of another project, this program is not the CLI.
         let own = env::current_exe().ok().filter(|own| own.ends_with(PROGRAM));

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use lifeboat_engine::jetstream::Jwt;
+use lifeboat_engine::internal::jetstream::Jwt;
 use lifeboat_harness::Credentials;
-use lifeboat_harness::observed::UserDirectory;
+use lifeboat_harness::internal::UserDirectory;
 use serde_json::{Map, Value};
 
 use super::witness::Clues;
@@ -95,6 +95,9 @@ fn admit<'a>(
     }
     Admission::Unrestricted(match claims {
         Some(jwt) if permissions_of(&jwt).is_some() => Clue::UnknownCredentials { name: jwt.name },
+        Some(_) | None if access.users().any(|user| user.account == Account::Streams) => {
+            Clue::UnlistedLogin
+        }
         Some(_) | None => Clue::ReplacedLogin,
     })
 }

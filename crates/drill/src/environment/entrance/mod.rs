@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use lifeboat_harness::{Cluster, Credentials, Node, ProxyLogin, TappedProxies};
+use parking_lot::Mutex;
 
-use super::locked::Locked;
 use super::step_error::{Outcome, not_run};
 use crate::access::{Access, Certificates};
 use crate::history::Clue;
@@ -21,7 +21,7 @@ pub(crate) struct Entrance {
     access: Arc<Access>,
     pub(super) certificates: Option<Certificates>,
     /// An address for each node, by the node's own URL, which outlasts restarts and new names.
-    addresses: Locked<BTreeMap<String, TappedProxies>>,
+    addresses: Mutex<BTreeMap<String, TappedProxies>>,
     clues: Arc<Clues>,
 }
 
@@ -30,7 +30,7 @@ impl Entrance {
         Ok(Self {
             access: Arc::clone(access),
             certificates: access.tls.map(Certificates::create).transpose()?,
-            addresses: Locked::default(),
+            addresses: Mutex::default(),
             clues: Arc::default(),
         })
     }

@@ -1,6 +1,7 @@
 //! Follows one connection of a command, and notes what can explain its failure.
 
 use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,10 +9,10 @@ use std::time::Duration;
 use lifeboat_harness::{Direction, LoginProblem, Passage, Tap};
 use lifeboat_wait::pause_for;
 use memchr::memmem;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::access::Access;
-use crate::environment::locked::Locked;
 use crate::history::{Clue, Denial};
 use crate::traffic::frames::{Frame, FrameReader, Message};
 use crate::traffic::jetstream::parse_denial;
@@ -26,7 +27,8 @@ const SUBSCRIPTION_DELAY: Duration = Duration::from_millis(25);
 /// What the connections of a command have shown.
 #[derive(Debug, Default)]
 pub(super) struct Clues {
-    all: Locked<BTreeSet<Clue>>,
+    /// A `UserDirectory` has to be unwind safe.
+    all: AssertUnwindSafe<Mutex<BTreeSet<Clue>>>,
     has_connected: AtomicBool,
 }
 

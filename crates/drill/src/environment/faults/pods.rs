@@ -50,11 +50,9 @@ impl DrillContext<'_> {
             self.serving_pods(),
         );
         let within = within.unwrap_or(PODS_WITHIN);
-        let mut change = pin!(maybe_done(release.change(
-            cluster,
-            (operation, &ordinals),
-            within
-        )));
+        let mut change = pin!(maybe_done(
+            release.change(cluster, operation, &ordinals, within)
+        ));
         if is_upgrade && !serving.is_empty() {
             tokio::select! {
                 _ = self.next_stops(&mut serving) => {}

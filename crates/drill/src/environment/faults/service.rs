@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lifeboat_engine::jetstream::OutgoingMessage;
+use lifeboat_engine::internal::jetstream::OutgoingMessage;
 use lifeboat_wait::pause_for;
 use tokio::sync::oneshot;
 

@@ -9,8 +9,8 @@ use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
 use crate::model::Routing;
 use crate::spec::StreamSpec;
-use lifeboat_archive::model::{Retention, StoredMessage, upstreams};
-use lifeboat_engine::jetstream::{Connection, RequestError};
+use lifeboat_archive::internal::model::{Retention, StoredMessage, upstreams};
+use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,
 /// must have its last messages as well.
@@ -82,7 +82,7 @@ pub(crate) async fn is_caught_up(context: &DrillContext<'_>, stream: &StreamSpec
         let patterns = context.stream(upstream).map(StreamSpec::stored_patterns);
         for pattern in patterns.unwrap_or_default() {
             for copied in stream.details.routing.copied(upstream, &pattern) {
-                match find_lag(origin, (own, &copied), (upstream, &pattern)).await {
+                match find_lag(origin, own, &copied, upstream, &pattern).await {
                     Ok(None) => {}
                     Ok(Some(lag)) => return Probe::Pending(lag),
                     Err(error) => return Probe::Pending(error.to_string()),
@@ -108,7 +108,7 @@ pub(crate) async fn has_copied_all(
     let has_only_copies = Routing::of(config).is_identity() && !config.contains_key("subjects");
     for upstream in upstreams(config) {
         let lag = match has_only_copies {
-            true => find_lag(connection, (own, ">"), (upstream, ">")).await,
+            true => find_lag(connection, own, ">", upstream, ">").await,
             false => reported_lag(connection, name, upstream).await,
         };
         match lag {
@@ -133,8 +133,10 @@ struct Follower<'a> {
 /// `origin` leads to the account of the upstream.
 async fn find_lag(
     origin: &Connection,
-    (stream, own_subject): (Follower<'_>, &str),
-    (upstream, subject): (&str, &str),
+    stream: Follower<'_>,
+    own_subject: &str,
+    upstream: &str,
+    subject: &str,
 ) -> Result<Option<String>, RequestError> {
     let (name, connection) = (stream.name, stream.connection);
     let last = match origin.last_message(upstream, subject).await {

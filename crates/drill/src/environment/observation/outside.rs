@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::select_all;
-use lifeboat_engine::jetstream::{StreamAdvisory, StreamOperation};
+use lifeboat_engine::internal::jetstream::{StreamAdvisory, StreamOperation};
 use lifeboat_wait::pause_for;
 
 use super::inventories::Unlisted;
@@ -150,7 +150,7 @@ impl DrillContext<'_> {
         let mut outside = self.outside.lock();
         outside.changed = restores.then(BTreeMap::new);
         (outside.followed, outside.pods) = (followed, pods);
-        outside.handled.clear();
+        outside.end_backups();
         outside.announced.begin_command();
         drop(outside);
         self.recorder.history.now_us()

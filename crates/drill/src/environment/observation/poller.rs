@@ -62,7 +62,7 @@ impl DrillContext<'_> {
                 self.recorder.history.record(Event::Account { fact });
             }
         }
-        let seen = observe(cluster, (&nodes, &views), &streams);
+        let seen = observe(cluster, &nodes, &views, &streams);
         if seen != last.cluster {
             last.cluster.clone_from(&seen);
             self.record(Event::ClusterObserved { seen: seen.clone() });
@@ -90,7 +90,8 @@ fn has_leader(cluster: &Cluster, views: &[View], (stream, name): &(String, Strin
 
 fn observe(
     cluster: &Cluster,
-    (nodes, views): (&[Node<'_>], &[View]),
+    nodes: &[Node<'_>],
+    views: &[View],
     streams: &[String],
 ) -> Observation {
     let replica = |stream: &str, node: &Node<'_>, view: &JetStreamView| {

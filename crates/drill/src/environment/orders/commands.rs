@@ -184,8 +184,14 @@ impl DrillContext<'_> {
         };
         let lines = running.end(GRACE).await;
         let errors = lines[lines.len().saturating_sub(SHOWN_LINES)..].join(" | ");
+        let text = read_output(&path);
+        // The shell has written the file itself.
+        let masked = self
+            .secrets(command)
+            .mask(text.as_deref().unwrap_or_default());
+        std::fs::write(&path, masked).map_err(not_run)?;
         Ok(Output {
-            text: read_output(&path)?,
+            text: text?,
             failure: failure.map(|failure| {
                 if errors.is_empty() {
                     failure

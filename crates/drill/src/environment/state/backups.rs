@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use parking_lot::Mutex;
+
 use crate::environment::background_transfers::Transfer;
-use crate::environment::locked::Locked;
 use crate::environment::step_error::{Outcome, not_run};
 
 #[derive(Clone)]
@@ -15,9 +16,9 @@ pub(crate) struct NamedBackup {
 
 #[derive(Default)]
 pub(crate) struct Backups {
-    named: Locked<BTreeMap<String, NamedBackup>>,
+    named: Mutex<BTreeMap<String, NamedBackup>>,
     /// By the name of their backup.
-    transfers: Locked<BTreeMap<String, Transfer>>,
+    transfers: Mutex<BTreeMap<String, Transfer>>,
 }
 
 impl Backups {

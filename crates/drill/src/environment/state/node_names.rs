@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use lifeboat_harness::Cluster;
-
-use crate::environment::locked::Locked;
+use parking_lot::Mutex;
 
 #[derive(Default)]
-pub(crate) struct NodeNames(Locked<Names>);
+pub(crate) struct NodeNames(Mutex<Names>);
 
 #[derive(Default)]
 struct Names {

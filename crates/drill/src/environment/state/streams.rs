@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::environment::locked::Locked;
+use parking_lot::Mutex;
 
 /// The last sequences that mirrors had received when they became ordinary streams.
 #[derive(Default)]
-pub(crate) struct Promotions(Locked<BTreeMap<String, u64>>);
+pub(crate) struct Promotions(Mutex<BTreeMap<String, u64>>);
 
 impl Promotions {
     pub(crate) fn set(&self, mirror: &str, last_sequence: u64) {
@@ -25,7 +25,7 @@ impl Promotions {
 
 /// The consumers that did not catch up, so that the drill does not wait for them again.
 #[derive(Default)]
-pub(crate) struct StuckConsumers(Locked<BTreeSet<(String, String)>>);
+pub(crate) struct StuckConsumers(Mutex<BTreeSet<(String, String)>>);
 
 impl StuckConsumers {
     pub(crate) fn add(&self, stream: &str, consumer: &str) {

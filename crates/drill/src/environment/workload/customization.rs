@@ -2,11 +2,12 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::environment::locked::Locked;
+use parking_lot::Mutex;
+
 use crate::history::{AppRemoval, PublishOutcome};
 use crate::model::matches;
 use crate::spec::{MessageForm, StreamSpec, example_subject, in_turn};
-use lifeboat_engine::jetstream::RequestError;
+use lifeboat_engine::internal::jetstream::RequestError;
 
 #[derive(Clone, Default)]
 pub(crate) struct Customization {
@@ -14,7 +15,7 @@ pub(crate) struct Customization {
     /// The first rejection, if the step ends with it.
     rejection: Option<Arc<OnceLock<String>>>,
     /// The subjects of the stream, once a step has updated them. All publishers of the stream share them.
-    updated_subjects: Arc<Locked<Vec<String>>>,
+    updated_subjects: Arc<Mutex<Vec<String>>>,
 }
 
 impl Customization {

@@ -1,12 +1,13 @@
 //! The publishers of the workload.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
@@ -19,8 +20,8 @@ use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use super::turns::Turns;
 use crate::history::{ClientEvent, Event, PublishOutcome};
 use crate::spec::{PublishMode, StreamSpec, Workload};
-use lifeboat_archive::model::Digest;
-use lifeboat_engine::jetstream::{Connection, OutgoingMessage};
+use lifeboat_archive::internal::model::Digest;
+use lifeboat_engine::internal::jetstream::{Connection, OutgoingMessage};
 
 /// The most concurrent publishes of the workload. If servers hang, publishers wait.
 const MAX_IN_FLIGHT: usize = 256;
@@ -102,11 +103,7 @@ impl Publisher {
 
     /// Returns why the last message since the previous call was not acknowledged.
     pub(crate) fn take_last_failure(&self) -> Option<String> {
-        (self
-            .last_failure
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner))
-        .take()
+        self.last_failure.lock().take()
     }
 
     /// Whether it has published an atomic batch.
@@ -165,7 +162,7 @@ impl Publisher {
         }
         let is_acknowledged = self.finish(id, region, outcome);
         if is_acknowledged {
-            let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut first = self.first.lock();
             if first.numbers.len() < MAX_REPUBLISHED {
                 first.numbers.push(number);
                 first.since.get_or_insert_with(Instant::now);
@@ -241,10 +238,7 @@ impl Publisher {
         let stream = self.stream.name.clone();
         let is_acknowledged = matches!(outcome, PublishOutcome::Acknowledged { .. });
         if let PublishOutcome::Rejected { reason } | PublishOutcome::Unknown { reason } = &outcome {
-            *self
-                .last_failure
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner) = Some(reason.clone());
+            *self.last_failure.lock() = Some(reason.clone());
         }
         for counters in [&self.counters, &self.recorder.counters] {
             match &outcome {
@@ -265,7 +259,7 @@ impl Publisher {
 
     /// The first `count` acknowledged messages, and when the first one was acknowledged.
     pub(crate) fn first_messages(&self, count: usize) -> (Vec<OutgoingMessage>, Option<Instant>) {
-        let first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
+        let first = self.first.lock();
         let numbers = first.numbers.iter().take(count);
         let messages = numbers.map(|number| self.message(*number).2).collect();
         (messages, first.since)

@@ -1,7 +1,8 @@
 //! Lets steps stop and start the clients of the workload.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
@@ -41,10 +42,6 @@ impl Switch {
     pub(super) fn permit(&self) -> Option<OwnedRwLockReadGuard<()>> {
         Arc::clone(&self.lock).try_read_owned().ok()
     }
-
-    fn off(&self) -> MutexGuard<'_, Option<OwnedRwLockWriteGuard<()>>> {
-        self.off.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Switches {
@@ -59,16 +56,16 @@ impl Switches {
     /// Returns when every exchange has its outcome. Each has a time limit.
     pub(crate) async fn turn_off(&self, only: Option<ClientKind>) {
         for switch in self.of(only) {
-            if switch.off().is_none() {
+            if switch.off.lock().is_none() {
                 let guard = Arc::clone(&switch.lock).write_owned().await;
-                *switch.off() = Some(guard);
+                *switch.off.lock() = Some(guard);
             }
         }
     }
 
     /// Keeps the consumers off until the result is dropped, unless a step has turned them off anyway.
     pub(crate) async fn pause_consumers(&self) -> Option<OwnedRwLockWriteGuard<()>> {
-        if self.consumers.off().is_some() {
+        if self.consumers.off.lock().is_some() {
             return None;
         }
         Some(Arc::clone(&self.consumers.lock).write_owned().await)
@@ -76,7 +73,7 @@ impl Switches {
 
     pub(crate) fn turn_on(&self, only: Option<ClientKind>) {
         for switch in self.of(only) {
-            *switch.off() = None;
+            *switch.off.lock() = None;
         }
     }
 }

@@ -7,12 +7,11 @@ use crate::checker::CheckReport;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 use crate::spec::Result;
 use crate::steps::{STEPS, Step};
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_check::compat::remarks::is_failure_of;
 
 impl Scenario {
     /// The expected result of a run. If the run breaks a bound of the known failure, it is `pass`, and names the bound.
-    #[doc(hidden)]
     pub fn expected_result(&self, server: &Version, report: &CheckReport) -> ExpectedResult {
         let expected = self.expect.result_for(server);
         let Some(known) = self.expect.known_failure(server) else {
@@ -72,7 +71,7 @@ impl Scenario {
 mod tests {
     use std::path::Path;
 
-    use super::super::{Catalog, Source, source};
+    use super::super::{Catalog, Source};
     use super::*;
     use crate::checker::{Finding, Metrics};
     use FindingKind::{Damaged, LostSuffix, StepFailed};
@@ -95,7 +94,7 @@ result = "fail"
 because = "a defect"
 {keys}"#
         );
-        source(Path::new("a.toml"), text).map_err(|error| error.to_string())
+        Source::parse(Path::new("a.toml"), text).map_err(|error| error.to_string())
     }
 
     /// Why a run that lost some of 1000 messages is unexpected.
@@ -103,7 +102,7 @@ because = "a defect"
         let (result, text) = (TestResult::Fail, text.to_owned());
         let report = CheckReport {
             result,
-            findings: vec![Finding { kind, result, text }],
+            findings: vec![Finding::new(kind, result, &text)],
             metrics: Metrics {
                 acknowledged: 1000,
                 lost,

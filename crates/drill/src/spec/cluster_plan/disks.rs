@@ -3,6 +3,8 @@
 //! A disk is therefore damaged only after the other nodes have acknowledged more messages. Before that, it may hold the
 //! second copy of a message, and a loss would be no defect.
 
+use serde_json::json;
+
 use super::{ClusterPlan, PlannedState, is_connected};
 
 impl ClusterPlan {
@@ -49,7 +51,7 @@ impl ClusterPlan {
     pub(crate) fn fill_raft_logs(&mut self) -> Option<()> {
         self.require_quorum()?;
         self.acknowledge();
-        let messages = format!(r#"{{ stream = "{}", messages = 2500 }}"#, Self::STREAM);
+        let messages = json!({ "stream": Self::STREAM, "messages": 2500 });
         let filled = self.add("publish", messages);
         self.need(filled);
         Some(())
@@ -72,12 +74,12 @@ impl ClusterPlan {
             self.node(name)?.is_damaged |= is_in_memory;
             // The kill already destroys a replica in memory.
             self.needs.extend(self.settled.filter(|_| is_in_memory));
-            self.add(step, format!(r#"{{ node = "{name}" }}"#));
+            self.add(step, json!({ "node": name }));
         }
         if is_strict && self.node(name)?.behind_since.is_none() {
             self.require_quorum()?;
             self.acknowledge();
-            let messages = format!(r#"{{ stream = "{}", messages = 100 }}"#, Self::STREAM);
+            let messages = json!({ "stream": Self::STREAM, "messages": 100 });
             self.add("publish", messages);
         }
         let node = self.node(name)?;
@@ -104,12 +106,12 @@ impl ClusterPlan {
             return None;
         }
         self.needs.extend(self.settled);
-        let broken = self.add(step, format!(r#"{{ node = "{name}" }}"#));
+        let broken = self.add(step, json!({ "node": name }));
         if step == "slow_disk" {
             // A leader with a stalled disk can stay the leader, so that a publish would only time out.
-            self.add("run", String::from(r#""6s""#));
+            self.add("run", json!("6s"));
         } else {
-            let messages = format!(r#"{{ stream = "{}", messages = 500 }}"#, Self::STREAM);
+            let messages = json!({ "stream": Self::STREAM, "messages": 500 });
             self.add("publish", messages);
         }
         self.need_each_other(broken);

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
 use semver::Version;
+use serde_json::{Value, json};
 
 pub use self::step::{PlannedState, PlannedStep, StateChange};
 pub use self::subjects::SubjectPlan;
@@ -130,7 +131,7 @@ impl ClusterPlan {
     }
 
     /// Adds the next step. Returns its index.
-    pub fn add(&mut self, name: &str, value: String) -> usize {
+    pub fn add(&mut self, name: &str, value: Value) -> usize {
         self.steps.push(PlannedStep {
             name: name.to_owned(),
             value,
@@ -158,33 +159,33 @@ impl ClusterPlan {
     // Random choices
 
     /// Returns one of these values. There has to be one.
-    pub(crate) fn choose<T: Copy>(&mut self, values: &[T]) -> T {
-        values[self.random.usize(..values.len())]
+    pub(crate) fn choose<T: Clone>(&mut self, values: &[T]) -> T {
+        values[self.random.usize(..values.len())].clone()
     }
 
     // Nodes
 
     /// Returns a random node in this state, if there is one.
-    pub fn pick(&mut self, state: PlannedState) -> Option<String> {
+    pub(crate) fn pick(&mut self, state: PlannedState) -> Option<String> {
         let name = self.pick_node(|node| node.state == state)?;
         self.expect(&name, &[state]);
         Some(name)
     }
 
     /// Returns a random node that belongs to the cluster.
-    pub fn pick_any(&mut self) -> Option<String> {
+    pub(crate) fn pick_any(&mut self) -> Option<String> {
         self.pick_node(|node| node.state != PlannedState::Removed)
     }
 
     /// Returns a random running node that is connected to the others.
-    pub fn pick_reachable(&mut self) -> Option<String> {
+    pub(crate) fn pick_reachable(&mut self) -> Option<String> {
         let name = self.pick_node(is_connected)?;
         self.expect(&name, &[PlannedState::Running]);
         Some(name)
     }
 
     /// Returns a random running node that can stop without damage.
-    pub fn pick_to_stop(&mut self) -> Option<String> {
+    pub(crate) fn pick_to_stop(&mut self) -> Option<String> {
         self.require_durable()?;
         self.pick(PlannedState::Running)
     }
@@ -214,7 +215,7 @@ impl ClusterPlan {
         self.changes.entry(name.to_owned()).or_default()
     }
 
-    pub fn set_state(&mut self, name: &str, state: PlannedState) {
+    pub(crate) fn set_state(&mut self, name: &str, state: PlannedState) {
         let step = self.steps.len();
         if let Some(node) = self.node(name) {
             node.state = state;
@@ -228,7 +229,7 @@ impl ClusterPlan {
         self.change_all(PlannedState::Paused, PlannedState::Stopped);
     }
 
-    pub fn start_stopped(&mut self) {
+    pub(crate) fn start_stopped(&mut self) {
         self.change_all(PlannedState::Stopped, PlannedState::Running);
     }
 
@@ -288,10 +289,7 @@ impl ClusterPlan {
         let name = self.pick_any()?;
         self.damage(&name)?;
         let other = format!("{name}b{}", self.steps.len());
-        let renamed = self.add(
-            "rename_node",
-            format!(r#"{{ node = "{name}", to = "{other}" }}"#),
-        );
+        let renamed = self.add("rename_node", json!({ "node": name, "to": other }));
         self.need_each_other(renamed);
         self.set_state(&name, PlannedState::Running);
         self.former_names += 1;
@@ -321,7 +319,7 @@ impl ClusterPlan {
     // Requirements
 
     /// Returns `None` unless the servers can elect leaders.
-    pub fn require_quorum(&self) -> Option<()> {
+    pub(crate) fn require_quorum(&self) -> Option<()> {
         let members = self.nodes.iter();
         let members = members.filter(|node| node.state != PlannedState::Removed);
         let connected = members.clone().filter(|node| is_connected(node)).count();
@@ -376,16 +374,16 @@ mod tests {
     fn strict_plans_damage_one_disk_whose_messages_all_others_hold() {
         let mut plan = ClusterPlan::new(Rng::with_seed(1), 3, 1, None);
         assert!(plan.damage("n1").is_some());
-        plan.add("wipe", String::new());
+        plan.add("wipe", json!({}));
         let names: Vec<_> = plan.steps().iter().map(|step| step.name.as_str()).collect();
         assert_eq!(names, ["kill", "publish", "wipe"]);
         assert_eq!(plan.steps()[2].needs, BTreeSet::from([0, 1]));
         plan.set_state("n1", PlannedState::Running);
         assert!(plan.damage("n2").is_none(), "n1 may still be incomplete");
         assert!(plan.settle());
-        let settled = plan.add("wait_replicas", String::new());
+        let settled = plan.add("wait_replicas", json!({}));
         assert!(plan.damage("n2").is_some());
-        let wiped = plan.add("wipe", String::new());
+        let wiped = plan.add("wipe", json!({}));
         let needs = &plan.steps()[wiped].needs;
         assert!(needs.contains(&settled), "n1 has to be complete first");
         assert!(!plan.settle(), "n2 is stopped");

@@ -2,19 +2,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde_json::Value;
+
+use crate::spec::notation::{inline, parse_value};
 
 /// A random step.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedStep {
     pub name: String,
-    /// As in a scenario file.
-    pub value: String,
+    /// Explorations store it as its text in a scenario file.
+    #[serde(serialize_with = "write_value", deserialize_with = "read_value")]
+    pub value: Value,
     /// The indexes of the steps without which this one makes no sense: earlier ones, and the one that ends it.
     pub needs: BTreeSet<usize>,
     /// The states of nodes before and after it.
     #[serde(default)]
     pub nodes: BTreeMap<String, StateChange>,
+}
+
+fn write_value<S: Serializer>(value: &Value, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&inline(value))
+}
+
+fn read_value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    parse_value(&String::deserialize(deserializer)?).map_err(de::Error::custom)
 }
 
 /// What a step needs from a node, and does to it.

@@ -1,9 +1,11 @@
 //! Draws subjects, filters and consumers. The tree of subjects is small, so that filters often overlap, and often match nothing.
 
 use fastrand::Rng;
+use serde_json::{Value, json};
 
 use super::ClusterPlan;
 use crate::model::intersection;
+use crate::spec::notation::merge;
 
 const ROOT: &str = "orders";
 /// A step publishes a `*` as `a`, `b` and `c`.
@@ -12,7 +14,7 @@ const SUBJECT_TOKENS: [&str; 5] = ["a", "a", "b", "*", "*"];
 const FILTER_TOKENS: [&str; 9] = ["a", "a", "a", "b", "b", "c", "*", "*", "z"];
 const MAX_CONSUMERS: usize = 6;
 /// A consumer with the policy `last_per_subject` needs a filter, so an update does not remove it.
-const EVERYTHING: &str = r#"filter_subject = ">""#;
+const EVERYTHING: &str = ">";
 
 #[derive(Debug)]
 struct PlannedConsumer {
@@ -90,7 +92,7 @@ impl SubjectPlan {
     }
 
     /// Draws the filters of a consumer as a field. Returns `None` if a work queue has no room for them.
-    fn filter_field(&mut self, index: usize) -> Option<String> {
+    fn filter_field(&mut self, index: usize) -> Option<Value> {
         let others = self
             .consumers
             .iter()
@@ -98,19 +100,26 @@ impl SubjectPlan {
             .filter(|(other, _)| self.is_work_queue && *other != index);
         let taken = Vec::from_iter(others.flat_map(|(_, other)| other.filters.iter().cloned()));
         let filters = match self.random.choice([0, 1, 1, 2, 2, 3, 5])? {
-            0 if !self.is_work_queue => return Some(EVERYTHING.to_owned()),
+            0 if !self.is_work_queue => return Some(json!({ "filter_subject": EVERYTHING })),
             most => self.filters(most.max(1), &taken),
         };
         self.consumers[index].filters.extend_from_slice(&filters);
         match &filters[..] {
             [] => None,
-            [filter] => Some(format!("filter_subject = {filter:?}")),
-            _ => Some(format!("filter_subjects = {filters:?}")),
+            [filter] => Some(json!({ "filter_subject": filter })),
+            _ => Some(json!({ "filter_subjects": filters })),
+        }
+    }
+
+    /// Adds one of the variants to the fields. Adding none is four times as likely as each of them.
+    fn vary(&mut self, fields: &mut Value, variants: &[Value]) {
+        if let Some(index) = self.random.usize(..4 + variants.len()).checked_sub(4) {
+            merge(fields, variants[index].clone());
         }
     }
 
     /// Adds a consumer, and returns its name and its fields. `step` creates it; otherwise the stream declares it.
-    pub fn add_consumer(&mut self, step: Option<usize>) -> Option<(String, String)> {
+    pub fn add_consumer(&mut self, step: Option<usize>) -> Option<(String, Value)> {
         let index = self.consumers.len();
         let name = format!("c{}", index + 1);
         self.consumers.push(PlannedConsumer {
@@ -123,32 +132,28 @@ impl SubjectPlan {
             self.consumers.pop();
             return None;
         };
-        if fields == EVERYTHING {
+        if fields["filter_subject"] == EVERYTHING {
             // The server has other code for a consumer without any filter.
-            fields = String::from(r#"filter_subject = """#);
+            fields["filter_subject"] = json!("");
         } else if !self.is_work_queue {
-            fields += self.choose(&[
-                "",
-                "",
-                "",
-                "",
-                r#", deliver_policy = "new""#,
-                r#", deliver_policy = "last""#,
-                r#", deliver_policy = "last_per_subject""#,
-                r#", deliver_policy = "by_start_sequence", opt_start_seq = 20"#,
-            ]);
-            fields += self.choose(&["", "", "", "", r#", ack_policy = "all""#]);
+            self.vary(
+                &mut fields,
+                &[
+                    json!({ "deliver_policy": "new" }),
+                    json!({ "deliver_policy": "last" }),
+                    json!({ "deliver_policy": "last_per_subject" }),
+                    json!({ "deliver_policy": "by_start_sequence", "opt_start_seq": 20 }),
+                ],
+            );
+            self.vary(&mut fields, &[json!({ "ack_policy": "all" })]);
         }
-        fields += self.choose(&[
-            "",
-            "",
-            "",
-            "",
-            ", max_deliver = 2",
-            ", max_ack_pending = 20",
-        ]);
+        let limits = [
+            json!({ "max_deliver": 2 }),
+            json!({ "max_ack_pending": 20 }),
+        ];
+        self.vary(&mut fields, &limits);
         if self.random.u8(..5) == 0 {
-            fields = format!(r#"{fields}, deliver_subject = "push.{name}""#);
+            fields["deliver_subject"] = json!(format!("push.{name}"));
         }
         Some((name, fields))
     }
@@ -178,7 +183,7 @@ impl ClusterPlan {
     }
 
     /// Returns a random consumer, and its new filters as a field.
-    pub(crate) fn change_filters(&mut self) -> Option<(String, String)> {
+    pub(crate) fn change_filters(&mut self) -> Option<(String, Value)> {
         let index = self.pick_consumer_index(true)?;
         let plan = self.require_subjects()?;
         Some((

@@ -1,5 +1,7 @@
 //! Backups and restores of random drills.
 
+use serde_json::json;
+
 use super::ClusterPlan;
 
 /// A backup or restore in the background.
@@ -29,7 +31,7 @@ impl ClusterPlan {
         let backup = self.name_backup()?;
         self.renew_replicas()?;
         let stream = Self::STREAM;
-        let value = format!(r#"{{ stream = "{stream}", as = "{backup}" }}"#);
+        let value = json!({ "stream": stream, "as": backup });
         let made = self.add("backup", value);
         self.need(made);
         Some(backup)

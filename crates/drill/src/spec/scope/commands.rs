@@ -1,6 +1,6 @@
 //! The commands of steps, and the backups that they make and restore.
 
-use lifeboat_archive::model::did_you_mean;
+use lifeboat_archive::internal::model::did_you_mean;
 
 use super::Scope;
 use crate::spec::at::{At, Result};
@@ -20,6 +20,7 @@ impl Scope {
 
     pub(crate) fn restore_by_command(&mut self, name: &At<String>) -> Result<()> {
         self.effects.restores = true;
+        self.effects.restores_by_command = true;
         if self.backups.contains_key(&**name) {
             return Ok(());
         }

@@ -12,8 +12,8 @@ use crate::model::{Routing, StreamSource, Transform, intersection};
 use crate::spec::at::{At, Result};
 use crate::spec::cluster::ClusterSpec;
 use crate::spec::definitions::{Definitions, Paths};
-use lifeboat_archive::model::config::{StreamConfig, links_mut};
-use lifeboat_archive::model::{group_upstreams_first, upstreams};
+use lifeboat_archive::internal::model::config::{StreamConfig, links_mut};
+use lifeboat_archive::internal::model::{group_upstreams_first, upstreams};
 
 type Config = Map<String, Value>;
 
@@ -189,7 +189,8 @@ fn republishes_to(from: &Config, to: &Config) -> bool {
 pub(crate) fn resolve_streams(
     tables: &[StreamTable],
     defined: Option<(&At<Paths>, &Definitions)>,
-    (cluster, recovery): (&ClusterSpec, Option<&ClusterSpec>),
+    cluster: &ClusterSpec,
+    recovery: Option<&ClusterSpec>,
     expected_replicas: Option<u64>,
 ) -> Result<Vec<StreamSpec>> {
     let none = Definitions::default();

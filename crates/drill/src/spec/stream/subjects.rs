@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::StreamSpec;
 use crate::model::{ConsumerRules, intersection, matches};
 use crate::spec::at::{At, Result};
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 pub(super) const MAX_KEYS: u64 = 100_000;
 /// How many values of the wildcards are tried. A partition depends on their hash.
@@ -75,7 +75,7 @@ impl Subjects {
 
 impl StreamSpec {
     /// The subject of the n-th message.
-    pub fn subject_of(&self, number: u64) -> String {
+    pub(crate) fn subject_of(&self, number: u64) -> String {
         let subjects = &self.details.subjects;
         match self.keys {
             // These keys are never written again, so that no later value can hide their loss.

@@ -11,7 +11,7 @@ use super::files::files_of;
 use super::raft_groups::RaftGroups;
 use super::{Corrupt, Corruption, Owner, Part};
 use crate::steps::prelude::*;
-use lifeboat_archive::{header_lengths, payload_ranges};
+use lifeboat_archive::internal::{header_lengths, payload_ranges};
 
 /// A file with its new content, or none if it is deleted.
 type Change = (PathBuf, Option<Vec<u8>>);

@@ -4,10 +4,9 @@ use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::dismissal::acceptance_of;
 use crate::audit::facts::StreamFacts;
-use crate::audit::finding::Severity;
 use crate::audit::reader::Reader;
 use crate::jetstream::{ConsumerInfo, StreamInfo};
-use lifeboat_archive::model::continuity::Sighting;
+use lifeboat_archive::internal::model::continuity::Sighting;
 
 impl Pair<'_> {
     /// Positions are compared only in a stream that has `continued` its backups. The consumers in a backup of an outage are not
@@ -75,7 +74,7 @@ impl Pair<'_> {
             consumer: Some(consumer.name.clone()),
             ack_floor: Some(floor),
             detail: format!("{what}, or {}", self.acceptance_of_consumer(&consumer.name)),
-            ..self.absence(AbsenceKind::PositionGone, &what, Severity::Warning)
+            ..self.absence(AbsenceKind::PositionGone, &what)
         })
     }
 
@@ -90,7 +89,7 @@ impl Pair<'_> {
         Absence {
             consumer: Some(consumer),
             detail,
-            ..self.absence(AbsenceKind::ConsumerGone, what, Severity::Warning)
+            ..self.absence(AbsenceKind::ConsumerGone, what)
         }
     }
 

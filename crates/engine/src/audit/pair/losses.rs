@@ -1,20 +1,23 @@
-//! Words the verdicts of the model as findings, and gives them their severities.
+//! Words the verdicts of the model as findings, and says how large and how certain each loss is.
 
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
+use crate::audit::confirmation::Extent;
 use crate::audit::dismissal::acceptance_of;
-use crate::audit::finding::Severity;
 use crate::continuity::Verdict;
-use lifeboat_archive::model::continuity::{
+use lifeboat_archive::internal::model::continuity::{
     Doubt, Evidence, Ledger, Parting, Relation, Sighting, is_recreated,
 };
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 const RECREATED: &str = "it was created again or restored since its backup";
 
 impl Pair<'_> {
-    pub(super) fn messages_gone(self, what: &str, severity: Severity) -> Absence {
-        self.absence(AbsenceKind::MessagesGone, what, severity)
+    pub(super) fn messages_gone(self, what: &str, extent: Extent) -> Absence {
+        Absence {
+            extent,
+            ..self.absence(AbsenceKind::MessagesGone, what)
+        }
     }
 
     pub(super) fn describe_loss(self, verdict: &Verdict, stream: &Sighting) -> Option<Absence> {
@@ -44,8 +47,8 @@ impl Pair<'_> {
                     "before its newest backup, it was rolled back or restored"
                 };
                 // Even a backup without messages has a last sequence, on which copies and consumers rely.
-                let is_critical = self.backup.messages > 0 || stream.counts.last_sequence == 0;
-                return Some(self.messages_gone(what, severity_of(is_critical)));
+                let is_most = self.backup.messages > 0 || stream.counts.last_sequence == 0;
+                return Some(self.messages_gone(what, Extent::of_messages(is_most)));
             }
             Parting::Returned(messages) => format!(
                 "it lacks the last message of its backup, and has {} again that it had removed before, as after a rollback",
@@ -63,7 +66,12 @@ impl Pair<'_> {
                 }
             ),
         };
-        Some(self.messages_gone(&what, Severity::Warning))
+        let absence = self.messages_gone(&what, Extent::Part);
+        Some(if parting == Parting::Recreated {
+            absence.doubted()
+        } else {
+            absence
+        })
     }
 
     /// Whether the stream is still the one whose creation a repository has recorded after this point. Between two directories, a
@@ -77,7 +85,6 @@ impl Pair<'_> {
         self.baseline.is_point() && has_none_of_its_messages && !is_recreated(&newest, stream)
     }
 
-    /// The loss of half of the backup is critical.
     fn describe_removals(self, ledger: &Ledger) -> Option<Absence> {
         if ledger.lost == 0 {
             return self.describe_suspicion(ledger);
@@ -85,7 +92,7 @@ impl Pair<'_> {
         let lost = count(ledger.lost, "message");
         let is_most = ledger.lost >= self.backup.messages.div_ceil(2);
         let unreplaced = "which no newer one has replaced, as after a rollback or a purge";
-        let (what, is_critical) = match &ledger.evidence {
+        let (what, is_most) = match &ledger.evidence {
             Evidence::Counts | Evidence::Deliveries if self.is_newest() => (
                 format!("it has lost {lost} that its limits do not remove"),
                 is_most,
@@ -106,16 +113,16 @@ impl Pair<'_> {
                 false,
             ),
         };
-        let severity = severity_of(is_critical);
+        let extent = Extent::of_messages(is_most);
         Some(if ledger.evidence == Evidence::Deliveries {
-            self.gone_unless_reset(&what, severity)
+            self.gone_unless_reset(&what, extent)
         } else {
-            self.messages_gone(&what, severity)
+            self.messages_gone(&what, extent)
         })
     }
 
     /// Advises no restore, which would make the workers repeat any finished jobs.
-    fn gone_unless_reset(self, loss: &str, severity: Severity) -> Absence {
+    fn gone_unless_reset(self, loss: &str, extent: Extent) -> Absence {
         let what = format!("{loss}, unless its consumer has finished them and was then reset");
         let detail = format!(
             "{what}; compare the work that was done with its backup of {} at {}, and {}",
@@ -126,42 +133,45 @@ impl Pair<'_> {
         Absence {
             detail,
             may_be_finished: true,
-            ..self.messages_gone(&what, severity)
+            ..self.messages_gone(&what, extent).doubted()
         }
     }
 
-    /// These doubts are warnings, because a deletion, a reset, an edit or a purge has certainly happened.
+    /// These doubts are findings, because a deletion, a reset, an edit or a purge has certainly happened.
     fn describe_suspicion(self, ledger: &Ledger) -> Option<Absence> {
         if let jobs @ 1.. = ledger.count(Doubt::ResetConsumer) {
             let loss = format!("it has lost {}", count(jobs, "message"));
-            return Some(self.gone_unless_reset(&loss, Severity::Warning));
+            return Some(self.gone_unless_reset(&loss, Extent::Part));
         }
-        let what = if let messages @ 1.. = ledger.count(Doubt::EditOrPurge) {
-            format!(
+        let gone = |what: String| self.messages_gone(&what, Extent::Part);
+        let absence = if let messages @ 1.. = ledger.count(Doubt::EditOrPurge) {
+            gone(format!(
                 "it lacks {} that a purge or an edit of its limits has removed (a repair needs limits that have room for them)",
                 count(messages, "message")
-            )
+            ))
         } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {
-            format!(
+            gone(format!(
                 "it has dropped {} that its consumer has not received, and can have been full; check its limits",
                 count(jobs, "job")
-            )
+            ))
         } else if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
-            format!(
+            gone(format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",
                 count(jobs, "message")
-            )
+            ))
+            .doubted()
         } else if let jobs @ 1.. = ledger.count(Doubt::RecreatedQueue)
             && self.is_newest()
         {
-            format!(
+            gone(format!(
                 "{RECREATED}, and has lost {} that none of its consumers has received",
                 count(jobs, "message")
-            )
+            ))
+            .doubted()
         } else {
             return None;
         };
-        Some(self.messages_gone(&what, Severity::Warning))
+        Some(absence)
     }
 
     pub(super) fn describe_gaps(self, gaps: u64) -> Absence {
@@ -169,14 +179,6 @@ impl Pair<'_> {
             "it lacks {} between its first and its last one, which its limits do not remove",
             count(gaps, "message")
         );
-        self.messages_gone(&what, Severity::Warning)
-    }
-}
-
-pub(super) fn severity_of(is_critical: bool) -> Severity {
-    if is_critical {
-        Severity::Critical
-    } else {
-        Severity::Warning
+        self.messages_gone(&what, Extent::Part)
     }
 }

@@ -1,20 +1,20 @@
 //! Compares the messages of a stream with each of its backups. An earlier backup shows a loss that later ones have saved.
 
-use super::losses::severity_of;
 use super::{Comparison, MAX_EARLIER_READS, Pair};
 use crate::audit::absence::Absence;
+use crate::audit::confirmation::Extent;
 use crate::audit::coverage::contradicts;
 use crate::audit::facts::StreamFacts;
-use crate::audit::finding::Severity;
-use crate::audit::omission::{IN_BACKUP, Omission};
+use crate::audit::omission::Omission;
 use crate::audit::reader::Reader;
+use crate::audit::remainder::Remainder;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::model::continuity::{
+use lifeboat_archive::internal::model::continuity::{
     Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
     find_other_history, has_expired, is_recreated,
 };
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
 
 /// What the model says about one backup.
 struct Outcome<'a> {
@@ -41,6 +41,7 @@ impl Outcome<'_> {
         let mut confirmations = self.pair.content.confirmations.iter();
         if confirmations.any(|confirmation| {
             self.pair.backup.taken_at <= confirmation.until
+                && confirmation.remainder.is_none()
                 && confirmation.messages >= Some(self.lost_messages())
         }) {
             self.verdict.ledger.lost = 0;
@@ -71,7 +72,7 @@ impl Outcome<'_> {
         let backup = self.pair.backup;
         (messages > 0 && !doubt.is_routine()).then(|| {
             let (time, path) = (backup.taken_at_second(), backup.path.display());
-            format!("{messages} {IN_BACKUP} {time} at {path}")
+            format!("{messages} in its backup of {time} at {path}")
         })
     }
 
@@ -122,14 +123,19 @@ impl<'a> Pair<'a> {
         }
         for absence in &mut result.absences {
             absence.messages = stable_count;
+            absence.remainder = self.find_remainder(&outcomes, &inquiry.stream);
         }
         if result.absences.is_empty() && info.settings().is_queue() {
             self.add_recorded_loss(&outcomes, info, result);
         }
         if result.absences.is_empty() {
-            let recent = outcomes.iter().take(1 + MAX_EARLIER_READS);
-            let omissions = recent
-                .flat_map(|outcome| outcome.omissions().map(move |omission| (omission, outcome)));
+            let omissions = outcomes.iter().enumerate().flat_map(|(age, outcome)| {
+                let is_reported = move |omission: &Omission| {
+                    age <= MAX_EARLIER_READS || *omission == Omission::UNCOMPARED_KEYS
+                };
+                let reported = outcome.omissions().filter(is_reported);
+                reported.map(move |omission| (omission, outcome))
+            });
             if let Some((omission, outcome)) = omissions.min_by_key(|(omission, _)| *omission) {
                 result.omissions.insert(omission);
                 result.stake = outcome
@@ -153,12 +159,52 @@ impl<'a> Pair<'a> {
     /// login for a bucket.
     fn count_stable_loss(self, outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<u64> {
         let lacks_keys = stream.rules.replaces_values() && matches!(self.reader, Reader::System(_));
-        let has_parted = self.find_orphan(stream).is_some()
-            || outcomes
-                .iter()
-                .any(|outcome| matches!(outcome.verdict.relation, Relation::Parted(_)));
         let most = outcomes.iter().map(Outcome::lost_messages).max();
-        most.filter(|_| !stream.rules.is_queue() && !lacks_keys && !has_parted)
+        most.filter(|_| {
+            !stream.rules.is_queue() && !lacks_keys && !self.has_parted(outcomes, stream)
+        })
+    }
+
+    fn has_parted(self, outcomes: &[Outcome<'_>], stream: &Sighting) -> bool {
+        let is_parted =
+            |outcome: &Outcome<'_>| matches!(outcome.verdict.relation, Relation::Parted(_));
+        self.find_orphan(stream).is_some() || outcomes.iter().any(is_parted)
+    }
+
+    /// Returns what the acceptance of a loss has to record of a queue or a bucket.
+    fn find_remainder(self, outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<Remainder> {
+        let removes_messages = stream.rules.is_queue() || stream.rules.replaces_values();
+        if !removes_messages || self.has_parted(outcomes, stream) {
+            return None;
+        }
+        let backups: Vec<_> = outcomes
+            .iter()
+            .map(|outcome| outcome.pair.sighting())
+            .collect();
+        Remainder::of(stream, &backups)
+    }
+
+    /// Accounts only for the messages of the backup that the stream had at the last acceptance of a loss.
+    async fn explain_remainder(
+        self,
+        inquiry: &mut Inquiry<'_>,
+        saved: &Sighting,
+        skipped: &[Probe],
+    ) -> Option<Ledger> {
+        let confirmations = self.content.confirmations.iter();
+        let remainders = confirmations
+            .filter(|confirmation| self.backup.taken_at <= confirmation.until)
+            .filter_map(|confirmation| confirmation.remainder.as_ref());
+        let remainder = remainders.min_by_key(|remainder| remainder.sequences().len())?;
+        let values = self.baseline.last_values();
+        let values = values.map(|values| values.limited_to(remainder.sequences()));
+        let reduced = remainder.reduce(saved);
+        Some(
+            inquiry
+                .compare(&reduced, values.as_ref(), skipped)
+                .await
+                .ledger,
+        )
     }
 
     /// Goes back from the newest backup, until the stream has another history. It skips the backups of an outage, of which the
@@ -196,7 +242,7 @@ impl<'a> Pair<'a> {
             saved.limits_digest = edited_limits.clone().or(saved.limits_digest);
             inquiry.stream.has_had_markers |= saved.has_had_markers;
             let skipped: &[_] = if outcomes.len() > MAX_EARLIER_READS {
-                &[Probe::Witness, Probe::Keys, Probe::Copies]
+                &[Probe::Keys, Probe::Copies]
             } else {
                 &[]
             };
@@ -207,6 +253,11 @@ impl<'a> Pair<'a> {
                 && self.is_of_outage(pair.backup, &saved, &inquiry.stream)
             {
                 continue;
+            }
+            if !matches!(verdict.relation, Relation::Parted(_))
+                && let Some(ledger) = pair.explain_remainder(inquiry, &saved, skipped).await
+            {
+                verdict.ledger = ledger;
             }
             // Without the recount, the work of the last moments can look like a loss.
             if inquiry.failures.contains_key(&Probe::Recount) {
@@ -245,8 +296,11 @@ impl<'a> Pair<'a> {
         let is_possible = self.backup.last_sequence > 0
             && stream.counts.first_sequence > backup.last_sequence
             && !has_expired(saved, stream);
-        (is_certain || is_possible)
-            .then(|| Self { backup, ..self }.messages_gone(&what, severity_of(is_certain)))
+        (is_certain || is_possible).then(|| {
+            Self { backup, ..self }
+                .messages_gone(&what, Extent::of_messages(is_certain))
+                .doubted()
+        })
     }
 
     fn find_gaps(self, outcomes: &[Outcome<'a>], stream: &Sighting) -> Option<Absence> {
@@ -276,7 +330,7 @@ impl<'a> Pair<'a> {
         if self.reader.dates_restores(info) {
             result
                 .absences
-                .push(pair.messages_gone(&format!("it has lost {loss}"), Severity::Warning));
+                .push(pair.messages_gone(&format!("it has lost {loss}"), Extent::Part));
         } else {
             result.omissions.insert(Omission::OpenIncident);
         }
@@ -289,7 +343,7 @@ fn find_earlier_loss(outcomes: &[Outcome<'_>], stream: &Sighting) -> Option<Abse
         .iter()
         .filter_map(|outcome| outcome.pair.describe_loss(&outcome.verdict, stream));
     losses.reduce(|newer, older| {
-        if older.severity > newer.severity {
+        if (older.extent, older.severity) > (newer.extent, newer.severity) {
             Absence {
                 shown_until: newer.shown_until,
                 ..older

@@ -3,7 +3,7 @@
 use super::Pair;
 use crate::audit::backups::Backup;
 use crate::audit::reader::Reader;
-use lifeboat_archive::model::continuity::{Sighting, count_gap_after, is_loss_undone};
+use lifeboat_archive::internal::model::continuity::{Sighting, count_gap_after, is_loss_undone};
 
 impl Pair<'_> {
     /// Whether a backup was taken between a loss and its recovery. `self` is the pair of the newest backup.

@@ -3,8 +3,8 @@
 //! messages that the server has lost.
 
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::model::{RetentionPolicy, SubjectPattern, filter_subjects};
-use lifeboat_archive::{Consumer, Message};
+use lifeboat_archive::internal::model::{RetentionPolicy, SubjectPattern, filter_subjects};
+use lifeboat_archive::internal::{Consumer, Message};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Acknowledged {

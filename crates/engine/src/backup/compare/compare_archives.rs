@@ -5,8 +5,10 @@ use std::sync::mpsc::{self, Receiver};
 
 use crate::backup::blocking::ChunkReader;
 use crate::backup::error::Result;
-use lifeboat_archive::offline::message_digest;
-use lifeboat_archive::{Archive, ArchiveError, Message, ReadCallback, Scan, Sequences, VisitStop};
+use lifeboat_archive::internal::offline::message_digest;
+use lifeboat_archive::internal::{
+    Archive, ArchiveError, Message, ReadCallback, Scan, Sequences, VisitStop,
+};
 
 /// Number of digests that the reading thread sends at once.
 const BATCH: usize = 512;
@@ -26,7 +28,7 @@ pub(super) struct Differences {
 
 /// The comparison of a snapshot with an archive.
 pub(super) struct ArchiveComparison {
-    expected: Receiver<lifeboat_archive::Result<Vec<Digest>>>,
+    expected: Receiver<lifeboat_archive::internal::Result<Vec<Digest>>>,
     live: Sequences,
     batch: std::vec::IntoIter<Digest>,
     next: Option<Digest>,

@@ -2,12 +2,13 @@
 //! lead one after the other. The snapshots are compared while they arrive and never stored.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use lifeboat_wait::{Probe, pause_for, until};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use super::compare_archives::ArchiveComparison;
@@ -16,7 +17,7 @@ use crate::backup::blocking::{ChunkReader, join};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{SnapshotOptions, StreamInfo, read_messages};
-use lifeboat_archive::{ReadCallback, Sequences, VisitStop};
+use lifeboat_archive::internal::{ReadCallback, Sequences, VisitStop};
 
 /// How long the followers may take to become current.
 const CURRENT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -154,7 +155,7 @@ impl RestoreJob<'_> {
         let current_since = Mutex::new(None::<Instant>);
         let current = until(CURRENT_TIMEOUT, || async {
             let not_current = |reason: String| {
-                *lock(&current_since) = None;
+                *current_since.lock() = None;
                 Probe::Pending(reason)
             };
             let info = match self.connection.stream_info(stream).await {
@@ -184,7 +185,7 @@ impl RestoreJob<'_> {
                     replica.name
                 ));
             }
-            let since = *lock(&current_since).get_or_insert_with(Instant::now);
+            let since = *current_since.lock().get_or_insert_with(Instant::now);
             if group.replicas.is_empty() || since.elapsed() >= CURRENT_FOR {
                 return Probe::Ready(info);
             }
@@ -214,10 +215,10 @@ impl RestoreJob<'_> {
             let is_recent = |(time, server): &(Instant, String)| {
                 server == leader && time.elapsed() < STEP_DOWN_INTERVAL
             };
-            if lock(&last_request).as_ref().is_some_and(is_recent) {
+            if last_request.lock().as_ref().is_some_and(is_recent) {
                 return Probe::Pending(state);
             }
-            *lock(&last_request) = Some((Instant::now(), leader.to_owned()));
+            *last_request.lock() = Some((Instant::now(), leader.to_owned()));
             match connection.step_down(stream, preferred).await {
                 Ok(()) => Probe::Pending(state),
                 Err(error) => Probe::Pending(format!("{state}: {error}")),
@@ -297,9 +298,4 @@ impl RestoreJob<'_> {
         let found = found.map(|found| found.map(|message| message.fingerprint()));
         format!("it has {found:?}, but the backup has {expected:?} ({read:?})")
     }
-}
-
-/// Locks a value. No thread panics while it holds the lock.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

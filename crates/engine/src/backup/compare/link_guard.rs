@@ -12,8 +12,8 @@ impl RestoreJob<'_> {
         let info = self.connection.leader_info(stream).await;
         let info = info.map_err(|error| BackupError::comparison_incomplete(stream, &error))?;
         let connection = self.connection.guarded(&info).await;
-        let archive = (self.backup.archive.clone(), &self.backup.scan);
-        learn_from_archive(&connection, &info, archive).await?;
+        let archive = self.backup.archive.clone();
+        learn_from_archive(&connection, &info, archive, &self.backup.scan).await?;
         Ok(connection)
     }
 }

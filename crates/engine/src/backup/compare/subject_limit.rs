@@ -3,9 +3,10 @@
 //! Before 2.14.2, a stream keeps its older messages when an update adds that limit. A server evicts them whenever it loads
 //! the stream, after a restore as after a restart.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashSet;
 
-use lifeboat_archive::Sequences;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::effects::{Replay, StreamModel};
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
@@ -20,19 +21,19 @@ pub(super) async fn find_superseded(
     let (archive, live) = (backup.archive.clone(), backup.scan.live.clone());
     let search = move || {
         // Only the subjects of missing messages are followed, because a bucket can have millions of others.
-        let mut newest = HashMap::<Vec<u8>, VecDeque<u64>>::new();
-        let mut superseded = Sequences::new();
+        let mut subjects = HashSet::new();
+        let model = StreamModel::replacing(Some(limit), false);
+        let mut replay = Replay::new(&model);
         let read = archive.messages(Some(&live), &mut |message| {
-            if missing.contains(message.sequence) || newest.contains_key(message.subject) {
-                let sequences = newest.entry(message.subject.to_vec()).or_default();
-                sequences.push_back(message.sequence);
-                if sequences.len() as u64 > limit {
-                    superseded.extend(sequences.pop_front());
-                }
+            if missing.contains(message.sequence) {
+                subjects.insert(message.subject.to_vec());
+            }
+            if subjects.contains(message.subject) {
+                replay.add(&message.envelope());
             }
             Ok(())
         });
-        read.map(|()| superseded & missing)
+        read.map(|()| replay.finish().displaced & missing)
     };
     Ok(run_blocking(search).await??)
 }

@@ -13,12 +13,12 @@ use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::describe_changes;
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::model::config::{ConsumerConfig, config_to_create};
-use lifeboat_archive::model::continuity::{Parting, Relation};
-use lifeboat_archive::model::{consumer_differences, count, did_you_mean};
-use lifeboat_archive::{Consumer, ConsumerState};
+use lifeboat_archive::internal::model::config::{ConsumerConfig, config_to_create};
+use lifeboat_archive::internal::model::continuity::{Parting, Relation};
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::{consumer_differences, count, did_you_mean};
+use lifeboat_archive::internal::{Consumer, ConsumerState};
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct ConsumerRequest<'a> {
     /// The backup of the stream.
@@ -33,10 +33,8 @@ pub struct ConsumerRequest<'a> {
     pub may_reload: bool,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ConsumerAction {
     Create,
     /// The existing consumer gets the position.
@@ -48,26 +46,18 @@ pub enum ConsumerAction {
     Skip,
 }
 
-#[doc(hidden)]
-#[derive(Debug, Clone, Serialize)]
-#[non_exhaustive]
+#[derive(Debug, Clone)]
 pub struct ConsumerPlan {
     pub stream: String,
     pub consumer: String,
     pub action: ConsumerAction,
     /// The first sequence that it delivers. A work queue delivers all of its jobs.
     pub next_sequence: Option<u64>,
-    pub obstacles: Vec<String>,
-    /// What it does not receive, in sentences.
-    pub missing: Vec<String>,
-    pub notes: Vec<String>,
+    pub findings: Findings,
     /// The caller executes it, for [`ConsumerAction::Reload`].
-    #[serde(skip)]
     pub reload: Option<Reload>,
-    #[serde(skip)]
     pub(super) saved: Placement,
     /// The way back from a replacement.
-    #[serde(skip)]
     pub(super) existing: Option<Placement>,
 }
 
@@ -120,22 +110,26 @@ impl ConsumerPlan {
             consumer: saved.name.clone(),
             action,
             next_sequence,
-            obstacles: Vec::new(),
-            missing: Vec::new(),
-            notes: Vec::new(),
+            findings: Findings::default(),
             saved: placement,
             existing,
         };
         if action != ConsumerAction::Skip {
-            plan.obstacles
-                .extend(plan.find_conflict(target, request.if_exists));
-            plan.obstacles.extend(plan.find_misplacement(target));
-            plan.obstacles
-                .extend(plan.find_unasked_rewrite(target, request));
-            plan.obstacles.extend(plan.find_endangered(target));
+            plan.findings.add_all(
+                topics::NOT_RESTORABLE,
+                plan.find_conflict(target, request.if_exists),
+            );
+            plan.findings
+                .add_all(topics::NOT_RESTORABLE, plan.find_misplacement(target));
+            plan.findings.add_all(
+                topics::NOT_RESTORABLE,
+                plan.find_unasked_rewrite(target, request),
+            );
+            plan.findings
+                .add_all(topics::NOT_RESTORABLE, plan.find_endangered(target));
             plan.add_notes(saved, target);
             if is_at_start && delivered.stream > 0 {
-                plan.notes.push(String::from(
+                plan.findings.add(topics::RESUMPTION, String::from(
                     "it had delivered nothing, so it starts where its definition says, which can be earlier",
                 ));
             }
@@ -214,39 +208,44 @@ impl ConsumerPlan {
     fn add_notes(&mut self, saved: &Consumer, target: &Target) {
         let (settings, state) = (target.stream.settings(), target.stream.state);
         if target.dropped_jobs > 0 {
-            self.missing.push(format!(
+            self.findings.add(topics::CHANGED_CONSUMER, format!(
                 "the interest stream has dropped or finished {} that waited for this consumer in the backup; `lifeboat republish` adds them",
                 count(target.dropped_jobs, "job")
             ));
         }
         if settings.is_interest() && target.consumer.is_none() {
-            self.notes.push(String::from(
+            self.findings.add(topics::RESUMPTION, String::from(
                 "an interest stream keeps no jobs for a deleted consumer, so it does not receive those that no other consumer has waited for",
             ));
         }
         let existing = target.consumer.as_ref();
-        self.notes
-            .extend(existing.and_then(|live| describe_replaced_settings(saved, live)));
+        self.findings.add_all(
+            topics::REPLACEMENT,
+            existing.and_then(|live| describe_replaced_settings(saved, live)),
+        );
         let Some(next) = self.next_sequence else {
             return;
         };
         if !settings.is_queue() && next < state.first_seq {
-            self.notes.push(format!(
-                "the stream has removed the messages of {}, from {next} on",
-                count(state.first_seq - next, "sequence")
-            ));
+            self.findings.add(
+                topics::RETENTION,
+                format!(
+                    "the stream has removed the messages of {}, from {next} on",
+                    count(state.first_seq - next, "sequence")
+                ),
+            );
         }
         if saved.state.delivered.stream >= next
             && next == saved.next_sequence()
             && self.reload.is_none()
         {
-            self.notes.push(format!(
+            self.findings.add(topics::RESUMPTION, format!(
                 "message {next} was unacknowledged, so the consumer also repeats those after it, up to sequence {}",
                 saved.state.delivered.stream
             ));
         }
         if self.rewritten_start().is_some() {
-            self.notes.push(format!(
+            self.findings.add(topics::ADAPTED_SETTINGS, format!(
                 "it gets the start sequence {next} in its configuration, so its clients have to bind to it: servers reject a declaration with another start; --reload-stream avoids that"
             ));
         }

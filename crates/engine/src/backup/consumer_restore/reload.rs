@@ -7,18 +7,18 @@ use futures_util::future::BoxFuture;
 
 use crate::backup::Progress;
 use crate::backup::error::Result;
-use crate::backup::options::{IfExists, RestoreOptions};
-use crate::backup::plan::plan_stream::plan_alone;
-use crate::backup::plan::target_account::{Keeping, TargetAccount};
+use crate::backup::options::{IfExists, KeepNewer, RestoreOptions};
+use crate::backup::plan::plan_stream::{check_target, plan_stream};
+use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore::restore_stream::restore_as_planned;
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::Consumer;
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::finding::Allowances;
+use lifeboat_archive::internal::offline::Staging;
 
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Reload {
     pub(super) stream: String,
@@ -34,6 +34,7 @@ impl Reload {
         &'a self,
         connection: &'a Connection,
         keep_old: &'a Path,
+        allowances: &'a Allowances,
         progress: &'a dyn Progress,
         stop: BoxFuture<'a, ()>,
     ) -> BoxFuture<'a, Result<RestoreSummary>> {
@@ -50,15 +51,17 @@ impl Reload {
 
             let options = RestoreOptions {
                 if_exists: IfExists::Replace,
+                keep_newer: Some(KeepNewer {
+                    only_consumer: Some(self.consumer.name.clone()),
+                    ..KeepNewer::default()
+                }),
                 keep_old: Some(keep_old.to_owned()),
+                allowances: allowances.clone(),
                 ..RestoreOptions::default()
             };
-            let mut target = TargetAccount::fetch(connection).await?;
-            target.keeping = Some(Keeping {
-                back_up: back_up_replaced,
-                only_consumer: Some(self.consumer.name.clone()),
-            });
-            let plan = plan_alone(&target, &backup, &options).await?;
+            let target = TargetAccount::fetch(connection).await?;
+            let mut plan = plan_stream(&target, &backup, &options).await?;
+            check_target(&target, &backup, &options, &mut plan).await?;
             plan.check()?;
             restore_as_planned(connection, &backup, plan, &options, progress, stop).await
         })

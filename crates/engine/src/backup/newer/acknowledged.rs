@@ -5,7 +5,7 @@
 //! has both as pending, so the restored consumer would repeat them.
 
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::{Consumer, ConsumerState};
+use lifeboat_archive::internal::{Consumer, ConsumerState};
 
 /// Removes the pending messages that the report shows as acknowledged. Returns the number of those that it can't identify.
 pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo) -> u64 {

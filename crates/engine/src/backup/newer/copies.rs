@@ -11,8 +11,8 @@ use super::alignment::Alignment;
 use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
 use crate::jetstream::Connection;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::{Result, Sequences};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::{Result, Sequences};
 
 #[derive(Debug, Clone, Copy)]
 struct CopiedMessage {

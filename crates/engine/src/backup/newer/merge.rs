@@ -20,15 +20,14 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
-use crate::backup::undo::filters::count_largest_subject;
 use crate::backup::undo::survivors::affected_subjects;
 use crate::backup::undo::values::{count_deleted, find_fragments};
 use crate::backup::undo::{is_new_stream, model_of, refusal};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::effects::Meaning;
-use lifeboat_archive::{Consumer, Expiry, MessageTotals, Sequences, Supplement};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::effects::Meaning;
+use lifeboat_archive::internal::{Consumer, Expiry, MessageTotals, Sequences, Supplement};
 
 /// What a merge produces.
 #[derive(Debug, Clone)]
@@ -289,20 +288,12 @@ impl Merge {
             config: &self.request.config,
             consumers,
         };
-        let is_queue = StreamConfig::of(live.config).is_queue();
-        let jobs = if is_queue {
-            &addition.lacking
-        } else {
-            &Sequences::new()
-        };
         let layout = Layout {
             history: addition.history,
             placement: &addition.placement,
             live: &addition.live,
             lacking: &addition.lacking,
             saved_end: self.end.last_sequence,
-            is_queue,
-            largest_subject: count_largest_subject(self.content(jobs))?,
         };
         let all = &addition.live | &addition.lacking;
         Ok(MergedConsumers::of(

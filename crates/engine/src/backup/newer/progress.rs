@@ -1,16 +1,15 @@
 //! Decides which messages of the backup a live consumer receives, and gives it the state for that.
 //!
-//! A purge moves a consumer to the end of its stream, so its position does not show what it has received. Its number of deliveries
-//! does. Suppose that the backup has messages 1 to 100, and a consumer at 50. If the consumer has made 30 deliveries since, then 81
-//! to 100 still wait for it. If it has also finished newer messages, those 20 become pending, and the server delivers them first.
+//! A purge moves a consumer and its ack floor to the end of the stream, and leaves only its number of deliveries. That number proves no
+//! work: one job that fails 40 times looks like 40 finished jobs. So a consumer at 50 of 100 saved messages receives 51 to 100 again.
+//! If it has also finished newer messages, those 50 become pending, and the server delivers them first.
 
 use std::collections::BTreeMap;
 
 use super::placement::Placement;
 use crate::backup::undo::content::{after, up_to};
-use crate::backup::undo::filters::takes_one_subject;
-use lifeboat_archive::model::config::ConsumerConfig;
-use lifeboat_archive::{Consumer, ConsumerState, Pending, Sequences};
+use lifeboat_archive::internal::model::config::ConsumerConfig;
+use lifeboat_archive::internal::{Consumer, ConsumerState, Pending, Sequences};
 
 /// A server rewrites all pending messages of a consumer for each acknowledgement.
 const MAX_PENDING: u64 = 100_000;
@@ -36,9 +35,6 @@ pub(super) struct Layout<'a> {
     /// The messages that only the backup has.
     pub(super) lacking: &'a Sequences,
     pub(super) saved_end: u64,
-    pub(super) is_queue: bool,
-    /// The most `lacking` jobs that a purge of one subject can have removed. It is 0 if all have the same subject.
-    pub(super) largest_subject: u64,
 }
 
 /// What a live consumer has done, and what waits for it.
@@ -50,10 +46,6 @@ pub(super) struct Progress {
     passed: Sequences,
     /// The messages that it has not received yet.
     undelivered: Sequences,
-    /// Messages of the backup that it has received since.
-    pub(super) delivered_since: Sequences,
-    /// Jobs of the backup that it has received or not, depending on what was purged.
-    pub(super) undecided: Sequences,
     /// Whether it receives messages of the backup, and no count shows if it has received them before.
     pub(super) lacks_count: bool,
     /// Messages of the backup that it could receive only by repeating finished ones.
@@ -80,17 +72,14 @@ impl Progress {
         let lacking = layout.lacking & matching;
         let wanted = find_wanted(&consumer, saved, &lacking, layout);
         let deliveries = Deliveries::count(&consumer, saved, matching, layout);
-        let passed_since = PassedSince::of(&consumer, saved, &wanted);
-        let delivered_since = passed_since.delivered(deliveries, layout);
-        let undecided = passed_since.undecided(&consumer, &delivered_since, layout);
-        let awaited = wanted - &delivered_since - &undecided;
+        let awaited = &wanted - deliveries.find_received(&consumer, saved, &wanted);
+        // An acknowledgement of a pending message needs no further delivery.
+        let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
+        let was_pending = awaited.rank(saved_position);
         let mut progress = Self {
-            possible_repeats: (deliveries.at_most.saturating_sub(delivered_since.len()))
-                .min(awaited.len()),
+            possible_repeats: (deliveries.at_most.saturating_add(was_pending)).min(awaited.len()),
             undelivered: ((layout.live & matching) - &passed) | &awaited,
             passed: passed | (lacking - &awaited),
-            delivered_since,
-            undecided,
             lacks_count: layout.history != History::Continued && !awaited.is_empty(),
             skipped: Sequences::new(),
             consumer,
@@ -269,63 +258,38 @@ impl Deliveries {
             at_most,
         }
     }
-}
 
-/// The wanted messages of the backup that lie before the position of a consumer. It has received them, or a purge has moved it.
-struct PassedSince {
-    all: Sequences,
-    /// Those that it had not received at the time of the backup.
-    waiting: Sequences,
-}
-
-impl PassedSince {
-    fn of(consumer: &Consumer, saved: Option<&Consumer>, wanted: &Sequences) -> Self {
-        let all = up_to(wanted, consumer.state.delivered.stream);
-        let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
-        Self {
-            waiting: after(&all, saved_position),
-            all,
-        }
-    }
-
-    /// Returns the messages that have taken these deliveries. Other streams keep such a message, so that the user can move the
-    /// consumer back. A queue does not, so only the deliveries count there that no newer job can have taken.
-    fn delivered(&self, deliveries: Deliveries, layout: Layout<'_>) -> Sequences {
-        let (deliveries, candidates) = if layout.is_queue {
-            (deliveries.at_least, &self.waiting)
-        } else {
-            (deliveries.at_most, &self.all)
-        };
-        let Some(last_index) = deliveries.checked_sub(1) else {
-            return Sequences::new();
-        };
-        up_to(
-            candidates,
-            self.waiting.select(last_index).unwrap_or(u64::MAX),
-        )
-    }
-
-    /// The first jobs are the `delivered` ones if the whole queue was purged. If a purge of one subject leaves the same count, any
-    /// others can be the finished ones. Returns them in that case.
-    fn undecided(
-        &self,
+    /// Returns the `wanted` messages that a consumer has certainly received. Only a consumer without redeliveries shows that, and
+    /// only if its count covers every message that it has passed.
+    fn find_received(
+        self,
         consumer: &Consumer,
-        delivered: &Sequences,
-        layout: Layout<'_>,
+        saved: Option<&Consumer>,
+        wanted: &Sequences,
     ) -> Sequences {
-        let others = &self.waiting - delivered;
-        if delivered.is_empty()
-            || takes_one_subject(consumer)
-            || others.len() > layout.largest_subject
-        {
-            return Sequences::new();
+        let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
+        let passed = after(
+            &up_to(wanted, consumer.state.delivered.stream),
+            saved_position,
+        );
+        if delivers_once(consumer) && self.at_least >= passed.len() {
+            passed
+        } else {
+            Sequences::new()
         }
-        others
     }
+}
+
+/// The consumer of a copy counts from zero whenever it delivers again.
+fn delivers_once(consumer: &Consumer) -> bool {
+    let policy = consumer.config.get("ack_policy");
+    policy.is_none_or(|policy| policy == "none")
+        || consumer.max_deliver() == Some(1)
+        || consumer.is_sourcing()
 }
 
 /// Makes messages overdue. A server moves the ack floor to a message whose delivery follows that of the floor, so all pending
-/// messages are numbered again in their order. Each counts as delivered, so that a repeated restore finds the same count.
+/// messages are numbered again in their order. Each counts as a delivery.
 fn add_pending(state: &mut ConsumerState, messages: &Sequences) {
     if messages.is_empty() {
         return;

@@ -6,9 +6,9 @@ use std::fmt;
 use super::consumers::{MergedConsumers, Misfit};
 use super::selection::{LeftOut, Obstacle};
 use crate::backup::undo::{CounterRepairs, first_of};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::count;
-use lifeboat_archive::model::effects::Meaning;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::effects::Meaning;
 
 #[derive(Debug, Default)]
 pub(crate) struct MergeReport {
@@ -37,14 +37,9 @@ pub(super) struct ConsumerReport {
     /// They have returned too, but servers manage them.
     serving_copies: Vec<String>,
     left_out: BTreeMap<String, Misfit>,
-    delivered_since: BTreeMap<String, Sequences>,
     skipped: BTreeMap<String, Sequences>,
     possible_repeats: BTreeMap<String, u64>,
     without_count: Vec<String>,
-    /// Jobs that a queue does not get back, because they were delivered since the backup.
-    delivered_jobs: Sequences,
-    /// Jobs that a queue does not get back, because they can have been delivered in place of those.
-    undecided_jobs: Sequences,
     /// Jobs that a queue does not get back, because no consumer would receive them.
     unclaimed_jobs: u64,
 }
@@ -72,19 +67,13 @@ impl MergeReport {
         let dropped = (lacking & &consumers.retained_before) - &consumers.retained;
         for progress in lasting {
             let name = || progress.name().to_owned();
-            report.delivered_jobs |= &progress.delivered_since & &dropped;
-            let delivered = &progress.delivered_since - &dropped;
-            if !delivered.is_empty() {
-                report.delivered_since.insert(name(), delivered);
-            }
-            report.undecided_jobs |= &progress.undecided & &dropped;
-            let skipped = (&progress.skipped | &progress.undecided) - &dropped;
+            let skipped = &progress.skipped - &dropped;
             if !skipped.is_empty() {
                 report.skipped.insert(name(), skipped);
             }
             report.without_count.extend(progress.lacks_count.then(name));
         }
-        report.unclaimed_jobs = (dropped - &report.delivered_jobs - &report.undecided_jobs).len();
+        report.unclaimed_jobs = dropped.len();
     }
 
     pub(super) fn add_repeats(&mut self, consumer: &str, messages: u64) {
@@ -116,7 +105,7 @@ impl MergeReport {
         let renumbering =
             (self.renumbered_from).map(|first| format!(", with new {numbers} from {first} on"));
         let summary = format!(
-            "it gets {} of the backup back, and keeps {}{}",
+            "the stream gets {} of the backup back, and keeps {}{}",
             count(self.returned, "message"),
             count(self.newer, "newer message"),
             renumbering.unwrap_or_default()
@@ -143,10 +132,7 @@ impl MergeReport {
             self.describe_deleted(),
             self.counters.describe_carries(),
         ];
-        let others = others
-            .into_iter()
-            .chain(self.consumers.notes(self.way_back()))
-            .flatten();
+        let others = others.into_iter().chain(self.consumers.notes()).flatten();
         [summary].into_iter().chain(others).collect()
     }
 
@@ -196,7 +182,7 @@ impl MergeReport {
 }
 
 impl ConsumerReport {
-    fn notes(&self, way_back: &str) -> [Option<String>; 5] {
+    fn notes(&self) -> [Option<String>; 4] {
         let repeats = self.possible_repeats.iter();
         let repeats =
             repeats.map(|(name, repeats)| format!("{name} up to {}", count(*repeats, "message")));
@@ -210,12 +196,6 @@ impl ConsumerReport {
                 self.left_out_for(|misfit| misfit == Misfit::Succeeded),
             ),
             listing(
-                &format!(
-                    "by their counts of deliveries, which include those of newer and repeated messages, consumers can have received messages of the backup since, and skip them ({way_back})"
-                ),
-                describe_ranges(&self.delivered_since),
-            ),
-            listing(
                 "consumers can receive messages again that they have finished, because the server does not show which",
                 repeats.collect(),
             ),
@@ -226,24 +206,8 @@ impl ConsumerReport {
         ]
     }
 
-    fn missing(&self, way_back: &str) -> [Option<String>; 5] {
-        let range = |jobs: &Sequences| {
-            let (first, last) = (jobs.min().unwrap_or(0), jobs.max().unwrap_or(0));
-            format!("`lifeboat republish` with --from {first} --to {last}")
-        };
+    fn missing(&self, way_back: &str) -> [Option<String>; 3] {
         [
-            about(self.delivered_jobs.len(), |messages| {
-                format!(
-                    "consumers have made deliveries since the backup, so its first waiting jobs ({messages}) count as finished, and are left out; if some were not, {} adds them",
-                    range(&self.delivered_jobs)
-                )
-            }),
-            about(self.undecided_jobs.len(), |messages| {
-                format!(
-                    "the next jobs ({messages}) are left out too, because it is unknown what was purged; if it was the whole queue, {} adds the lost jobs; if it was a subject, pass that as --subject instead",
-                    range(&self.undecided_jobs)
-                )
-            }),
             about(self.unclaimed_jobs, |messages| {
                 format!(
                     "the queue would drop {messages} of the backup, because no consumer can receive them at their old sequences; `lifeboat republish` adds them, once they have a consumer"

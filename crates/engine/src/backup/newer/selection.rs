@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::survivors::{Arrivals, Group};
 use crate::backup::undo::values::find_fragments;
-use lifeboat_archive::model::effects::{Meaning, StreamModel, Unknown};
-use lifeboat_archive::{Archive, Expiry, Result, Sequences};
+use lifeboat_archive::internal::model::effects::{Meaning, StreamModel, Unknown};
+use lifeboat_archive::internal::{Archive, Expiry, Result, Sequences};
 
 /// The rules of a stream.
 #[derive(Debug, Clone)]

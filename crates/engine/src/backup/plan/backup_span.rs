@@ -4,8 +4,8 @@
 use std::ops::RangeInclusive;
 
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{AccountRecord, SystemRecord};
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::{AccountRecord, SystemRecord};
 
 /// The time in which one run has saved streams. A directory without a record has none.
 #[derive(Debug, Clone, Default)]

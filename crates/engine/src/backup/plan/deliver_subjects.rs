@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
-use lifeboat_archive::Consumer;
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::finding::topics;
 
 const FIELD: &str = "deliver_subject";
 const RESERVED_PREFIX: &str = "$JS.EVENT.";
@@ -44,7 +45,7 @@ impl RestorePlan {
                 continue;
             };
             let unused = unused_subject(&self.stream, &consumer.name);
-            self.missing.push(format!(
+            self.findings.add(topics::CHANGED_CONSUMER, format!(
                 "consumer {} delivers to {unused}, because nats-server {server} can reject {subject}; give it a \
                  {FIELD} outside {RESERVED_PREFIX}>",
                 consumer.name

@@ -1,9 +1,11 @@
 //! Shows whether an existing stream can stand in for its backup. A lost stream returns empty, or a service creates it again,
 //! so its name proves nothing.
 
-use lifeboat_archive::Expiry;
-use lifeboat_archive::model::{Retention, RetentionPolicy, copy_configs, count, parse_time_ns};
-use lifeboat_archive::offline::BackupFiles;
+use lifeboat_archive::internal::Expiry;
+use lifeboat_archive::internal::model::{
+    Retention, RetentionPolicy, copy_configs, count, parse_time_ns,
+};
+use lifeboat_archive::internal::offline::BackupFiles;
 
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::first_time_ns;

@@ -6,10 +6,11 @@ use serde_json::{Map, Value};
 
 use super::existing_content::{ExistingContent, SavedContent};
 use super::message_size::check_message_size;
-use super::restore_plan::{Action, Findings, RestorePlan};
-use super::target_account::{Keeping, TargetAccount};
+use super::restore_plan::{Action, RestorePlan};
+use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::newer::{Merge, MergeReport, MergeRequest};
+use crate::backup::options::KeepNewer;
 use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
 use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
@@ -17,9 +18,10 @@ use crate::backup::subject_guard::{placeholder_of, saved_directories};
 use crate::backup::undo::{describe_changes, first_of, model_of, refusal};
 use crate::continuity::{first_time_ns, own_time_ns};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::stream_differences;
-use lifeboat_archive::offline::{BackupFiles, Staging};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::stream_differences;
+use lifeboat_archive::internal::offline::{BackupFiles, Staging};
 
 /// A plan reads the existing stream to predict the merge, unless the stream is larger than this.
 const MAX_FORECAST_BYTES: u64 = 256 << 20;
@@ -52,21 +54,25 @@ impl RestorePlan {
         self.config = overrides.apply(&live)?;
         let stored = existing.map_or_else(StoredAmount::default, stored_amount);
         // The merge decides which saved messages fit, so only the live ones limit the overrides.
-        self.obstacles = eviction_obstacles(&live, &self.config, stored);
+        self.findings.retain(|finding| !finding.kind().is_refusal());
+        self.findings.add_all(
+            topics::EVICTING_SETTINGS,
+            eviction_obstacles(&live, &self.config, stored),
+        );
         for config in [&self.config, saved] {
             if let Err(BackupError::NotRestorable { reasons, .. }) = model_of(&self.stream, config)
             {
-                self.obstacles.push(reasons);
+                self.findings.add(topics::NOT_RESTORABLE, reasons);
                 break;
             }
         }
         if self.settings().is_mirror() && !StreamConfig::of(saved).is_mirror() {
-            self.obstacles.push(String::from(
+            self.findings.add(topics::NOT_RESTORABLE, String::from(
                 "the existing stream is a mirror, which can have only the messages of its upstream",
             ));
         }
-        self.notes
-            .extend(describe_kept_settings(saved, &self.config));
+        self.findings
+            .add_all(topics::MERGE, describe_kept_settings(saved, &self.config));
         self.newer.live_config = Some(live);
         Ok(())
     }
@@ -84,7 +90,7 @@ impl RestorePlan {
         if let Some(first) = directories.first()
             && !directories.iter().any(|path| path.is_dir())
         {
-            self.obstacles.push(format!(
+            self.findings.add(topics::NOT_RESTORABLE, format!(
                 "a killed replacement has saved its newer messages to {}, which this machine lacks; copy that directory here, or leave out --keep-newer",
                 first.display()
             ));
@@ -94,13 +100,12 @@ impl RestorePlan {
     /// Refuses to move a running stream out of memory unasked, because servers would reject its clients' declaration.
     pub(super) fn check_kept_storage(&mut self, overrides: &Overrides) {
         let live = self.newer.live_config.as_ref().map(StreamConfig::of);
-        let is_requested =
-            overrides.config.is_some() || overrides.set.iter().any(|(field, _)| field == "storage");
+        let is_requested = overrides.config.is_some() || overrides.sets("storage");
         if live.is_some_and(StreamConfig::is_in_memory)
             && !self.settings().is_in_memory()
             && !is_requested
         {
-            self.obstacles.push(String::from(
+            self.findings.add(topics::NOT_RESTORABLE, String::from(
                 "the existing stream is in memory, and the server can restore it only with file storage; pass --set storage=file, or keep it in memory with `lifeboat republish`",
             ));
         }
@@ -129,7 +134,7 @@ impl RestorePlan {
     pub(super) async fn forecast_merge(
         &mut self,
         target: &TargetAccount,
-        keeping: &Keeping,
+        keeping: &KeepNewer,
         backup: &StreamBackup,
         overrides: &Overrides,
     ) {
@@ -143,7 +148,7 @@ impl RestorePlan {
         {
             self.newer.kept_end = existing.state.last_seq;
         }
-        if !self.obstacles.is_empty() {
+        if self.is_refused() {
             return;
         }
 
@@ -160,23 +165,22 @@ impl RestorePlan {
                     return self.remove_repeated_findings();
                 }
                 Err(BackupError::NotRestorable { reasons, .. }) => {
-                    return self.obstacles.push(reasons);
+                    return self.findings.add(topics::NOT_RESTORABLE, reasons);
                 }
                 Err(error) => format!("the stream could not be read ({error})"),
             }
         };
-        self.add_provisional(Findings {
-            notes: vec![format!(
+        let mut forecast = Findings::default();
+        forecast.add(topics::MERGE, format!(
                 "it keeps the messages and consumers of the existing stream; only the restore shows how much of the backup fits beside them, because {reason}"
-            )],
-            missing: Vec::new(),
-        });
+            ));
+        self.add_provisional(forecast);
     }
 
     async fn rehearse(
         &self,
         connection: &Connection,
-        keeping: &Keeping,
+        keeping: &KeepNewer,
         backup: &StreamBackup,
         overrides: &Overrides,
     ) -> Result<Findings> {
@@ -241,6 +245,9 @@ impl RestorePlan {
         plan.bytes = merged.bytes();
         plan.choose_archive(merged, overrides).await?;
         plan.rewrite_because(MERGED);
+        // The merge leaves expired messages out.
+        plan.expired = 0;
+        plan.report_repeats();
 
         let is_live = |name: &str| !reports.iter().all(|report| report.has_returned(name));
         let moved = merged
@@ -255,16 +262,19 @@ impl RestorePlan {
             });
         let moved: Vec<_> = moved.map(|(consumer, _)| consumer.name.clone()).collect();
         if !moved.is_empty() {
-            plan.obstacles.push(format!(
+            plan.findings.add(topics::NOT_RESTORABLE, format!(
                 "the server can't restore the positions of consumers in memory: {}; delete those consumers first, or use `lifeboat republish`",
                 first_of(moved)
             ));
         }
         plan.take_links_of(self, is_live);
-        plan.add_provisional(Findings {
-            notes: reports.iter().flat_map(MergeReport::notes).collect(),
-            missing: reports.iter().flat_map(MergeReport::missing).collect(),
-        });
+        let mut merge = Findings::default();
+        merge.add_all(topics::MERGE, reports.iter().flat_map(MergeReport::notes));
+        merge.add_all(
+            topics::NOT_MERGED,
+            reports.iter().flat_map(MergeReport::missing),
+        );
+        plan.add_provisional(merge);
         Ok(plan)
     }
 

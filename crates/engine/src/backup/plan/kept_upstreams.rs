@@ -1,17 +1,22 @@
 //! Checks the existing copies of the streams that a restore keeps, so that a repeated restore does not hide what the first has
 //! reported. By then a copy has followed its restored upstream, so its last message shows nothing.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::time::Instant;
 
+use super::backup_span::BackupSpan;
 use super::surviving_upstreams::MAX_CONCURRENT;
+use super::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use crate::links::{
     CHECK_TIMEOUT, Doubt, Flow, Lead, Link, RunningCopy, SearchBudget, Stall, StayingUpstream,
     Upstream, Verdict, describe_lagging_consumer, describe_surplus, recreation_warning,
 };
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 
 /// A copy that is not restored, with an upstream that exists and is kept.
 pub(crate) struct KeptLink<'a> {
@@ -22,14 +27,35 @@ pub(crate) struct KeptLink<'a> {
     pub(crate) upstream_backup: &'a StreamBackup,
 }
 
-/// What the plan of the upstream's account says about a link.
-pub(crate) enum LinkRemark {
-    Harm(String),
-    Note(String),
+/// Checks the copies of the `kept` streams in their own account, unless those copies are `restored`.
+pub(super) async fn check_copies_of_kept(
+    target: &TargetAccount,
+    kept: &BTreeMap<&str, &StreamBackup>,
+    restored: &BTreeSet<&str>,
+    span: &BackupSpan,
+) -> Findings {
+    let mut links = Vec::new();
+    for copy in target.local_copies() {
+        let upstream = kept.get(copy.upstream.name).copied();
+        if let Some(upstream_backup) = upstream.filter(|_| !restored.contains(copy.info.name())) {
+            let copy_backup = kept.get(copy.info.name()).copied();
+            links.push(KeptLink {
+                copy,
+                copy_backup: copy_backup.filter(|backup| span.has_both([backup, upstream_backup])),
+                upstream_login: &target.connection,
+                upstream_backup,
+            });
+        }
+    }
+    check_kept_links(&links)
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
-/// Returns the remark about each link, in their order.
-pub(crate) async fn check_kept_links(links: &[KeptLink<'_>]) -> Vec<Option<LinkRemark>> {
+/// Returns the finding about each link, in their order.
+pub(crate) async fn check_kept_links(links: &[KeptLink<'_>]) -> Vec<Option<Finding>> {
     let budget = &SearchBudget::new(CHECK_TIMEOUT);
     let deadline = Instant::now() + CHECK_TIMEOUT;
 
@@ -125,14 +151,15 @@ impl KeptLink<'_> {
         }
     }
 
-    fn describe(&self, verdict: &Verdict) -> Option<LinkRemark> {
+    fn describe(&self, verdict: &Verdict) -> Option<Finding> {
         let (label, name) = (&self.copy.label, self.copy.upstream.name);
         let harm = match verdict {
             Verdict::Follows => return None,
             Verdict::Unknown(Doubt::Sampled) => {
-                return Some(LinkRemark::Note(format!(
-                    "only some messages of stream {label} were compared with its upstream"
-                )));
+                return Some(Finding::new(
+                    topics::RELATED_STREAM,
+                    format!("only some messages of stream {label} were compared with its upstream"),
+                ));
             }
             Verdict::Skips(lead) => format!(
                 "stream {label} is ahead of its upstream {name}, so {}; run `lifeboat triage`",
@@ -165,6 +192,6 @@ impl KeptLink<'_> {
                  accounts, with STREAM.MSG.GET, and a leader for each stream"
             ),
         };
-        Some(LinkRemark::Harm(harm))
+        Some(Finding::new(topics::BROKEN_COPY, harm))
     }
 }

@@ -6,21 +6,22 @@ use std::path::Path;
 use futures_util::future::BoxFuture;
 use glob::Pattern;
 
+use super::account_plan::AccountPlan;
 use super::existing_content::{ExistingContent, SavedContent, describe_kept};
-use super::plan_account::{AccountPlan, begin_plan, plan_account};
-
+use super::plan_account::{begin_plan, plan_account};
+use super::recreated_queue::find_unfinished_jobs;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::options::AccountRestoreOptions;
 use crate::backup::restore_marker::has_marker;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::{count, upstreams};
-use lifeboat_archive::offline::BackupFiles;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::{count, upstreams};
+use lifeboat_archive::internal::offline::BackupFiles;
 
 /// What happens to a stream that has messages, and only copies other streams, of which one is restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum SurvivingCopies {
     /// It can have the only copy of newer messages.
     Keep,
@@ -60,19 +61,26 @@ pub fn plan_lost_streams<'a>(
                 .is_some_and(|existing| existing.messages > 0)
         });
         for name in Vec::from_iter(filled.map(|stream| stream.stream.clone())) {
-            match selection.copies.contains(name.as_str()) {
-                true => plan.notes.push(format!("{name} is saved and replaced too, because it would be ahead of its restored upstream")),
-                false => plan.reject(&name, String::from("it is no longer empty; stop its publishers")),
+            if selection.copies.contains(name.as_str()) {
+                plan.findings.add(topics::REPLACEMENT, format!("{name} is saved and replaced too, because it would be ahead of its restored upstream"));
+            } else {
+                plan.reject(
+                    &name,
+                    String::from("it is no longer empty; stop its publishers"),
+                );
             }
         }
         if !selection.kept.is_empty() {
             let kept = selection.kept.iter().map(|(name, stream)| {
                 format!("{name} ({})", count(stream.state.messages, "message"))
             });
-            plan.notes.push(format!(
-                "these streams are kept, not restored: {}",
-                Vec::from_iter(kept).join(", ")
-            ));
+            plan.findings.add(
+                topics::REPLACEMENT,
+                format!(
+                    "these streams are kept, not restored: {}",
+                    kept.collect::<Vec<_>>().join(", ")
+                ),
+            );
         }
         for (name, stream) in selection.kept {
             let lack = match has_marker(&stream.config) {
@@ -81,8 +89,13 @@ pub fn plan_lost_streams<'a>(
                 )),
                 false => describe_kept(stream, SavedContent::of_files(&backups[name])),
             };
-            plan.missing
-                .extend(lack.map(|lack| format!("stream {name}: {lack}")));
+            plan.findings.add_all(
+                topics::KEPT_STREAM_LACKS_DATA,
+                lack.map(|lack| format!("stream {name}: {lack}")),
+            );
+            let unfinished = find_unfinished_jobs(connection, stream, &backups[name]).await;
+            let unfinished: Findings = unfinished.into_iter().collect();
+            plan.findings.extend(unfinished.about_stream(name));
         }
         Ok(plan)
     })

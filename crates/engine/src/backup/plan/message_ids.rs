@@ -12,8 +12,9 @@ use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::model::count;
-use lifeboat_archive::{ArchiveFormat, time_text};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::{ArchiveFormat, time_text};
 
 const KEEPS_IDS_SINCE: Version = Version::new(2, 15, 3);
 
@@ -46,7 +47,7 @@ impl RestorePlan {
         })
         .await?;
         if ids > 0 {
-            self.notes.push(format!(
+            self.findings.add(topics::TARGET_BEHAVIOUR, format!(
                 "servers before {KEEPS_IDS_SINCE} do not restore its duplicate detection, which has {} until {}; a publisher \
                  that repeats one of these messages stores it twice, so discard pending retries, or upgrade the servers first",
                 count(ids, "message ID"),

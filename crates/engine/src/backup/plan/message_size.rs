@@ -1,6 +1,7 @@
 //! Checks the largest message of a backup against the `max_payload` of the target.
 
-use lifeboat_archive::ArchiveFormat;
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::model::finding::topics;
 use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
@@ -27,7 +28,7 @@ pub(super) async fn check_message_size(
         return Ok(());
     };
     if let Some(limit) = max_msg_size.filter(|limit| largest > *limit) {
-        plan.obstacles.push(format!(
+        plan.findings.add(topics::NOT_RESTORABLE, format!(
             "its largest message has {largest} bytes, but its max_msg_size is {limit}, which servers enforce when they \
              restore a memory stream; use --set max_msg_size={largest} or --set storage=file"
         ));
@@ -40,16 +41,16 @@ pub(super) async fn check_message_size(
     );
     let remedy = format!("raise max_payload to at least {largest} on all servers");
     if !is_checked {
-        plan.notes.push(format!(
+        plan.findings.add(topics::TARGET_BEHAVIOUR, format!(
             "{sizes}: such messages are restored, but clients cannot publish them again. From 2.12 on, a leaf node \
              connection with this limit closes instead of delivering them; {remedy}"
         ));
     } else if connection.connected_server().is_some() {
-        plan.obstacles.push(format!(
+        plan.findings.add(topics::NOT_RESTORABLE, format!(
             "{sizes}, which servers enforce when they restore a memory stream; {remedy}, or use --set storage=file"
         ));
     } else {
-        plan.notes.push(format!(
+        plan.findings.add(topics::TARGET_BEHAVIOUR, format!(
             "{sizes}: the restore of this memory stream fails if the server that stores it has the same limit; \
              {remedy}, or use --set storage=file"
         ));

@@ -6,8 +6,9 @@
 
 use std::time::Duration;
 
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::{ArchiveFormat, Expiry, Message};
+use lifeboat_archive::internal::model::Retention;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::{ArchiveFormat, Expiry, Message};
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
@@ -38,7 +39,7 @@ pub(super) async fn count_messages(
 }
 
 impl RestorePlan {
-    fn allows_ttls(&self) -> bool {
+    pub(super) fn allows_ttls(&self) -> bool {
         self.config.get("allow_msg_ttl") == Some(&Value::Bool(true))
     }
 
@@ -63,15 +64,18 @@ impl RestorePlan {
         let cause = format!(
             "servers apply Nats-TTL while they restore a memory stream, and would drop {expired} of its messages"
         );
-        if overrides.set.iter().any(|(field, _)| field == "storage") {
-            self.obstacles
-                .push(format!("{cause}; use --set storage=file"));
+        if overrides.sets("storage") {
+            self.findings.add(
+                topics::NOT_RESTORABLE,
+                format!("{cause}; use --set storage=file"),
+            );
         } else {
             self.config
                 .insert(String::from("storage"), Value::from("file"));
-            self.notes.push(format!(
-                "the memory stream is restored with file storage, because {cause}"
-            ));
+            self.findings.add(
+                topics::ADAPTED_SETTINGS,
+                format!("the memory stream is restored with file storage, because {cause}"),
+            );
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::backup::error::BackupError;
 use crate::jetstream::{ACCOUNT_CONNECTIONS, Connection, RequestError, SERVER_PING};
-use lifeboat_archive::model::SubjectPattern;
+use lifeboat_archive::internal::model::SubjectPattern;
 
 /// The calls of any restore. They name no stream, because restores also create streams with random names.
 const API_CALLS: [&str; 17] = [
@@ -43,7 +43,6 @@ const OTHER_SUBJECTS: [&str; 5] = [
 /// It displays as a `permissions` block of a server configuration. The block has all permissions of backups and restores, so it
 /// can replace the block of the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MissingPermissions {
     /// The denied subjects. A wildcard stands for tokens that the server chooses.
     pub denied: BTreeSet<String>,

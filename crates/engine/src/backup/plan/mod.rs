@@ -1,8 +1,10 @@
 //! Plans restores without changing anything.
 
+pub(super) mod account_plan;
 pub(super) mod backup_span;
 mod deliver_subjects;
 mod existing_content;
+mod expired_messages;
 
 pub(super) mod kept_stream;
 pub(super) mod kept_upstreams;
@@ -13,6 +15,7 @@ mod message_ttls;
 pub(super) mod missing_permissions;
 mod mqtt_state;
 pub(super) mod newer_messages;
+pub(super) mod other_account;
 mod permissions;
 pub(super) mod placement;
 
@@ -21,6 +24,8 @@ pub(super) mod plan_archive;
 pub(super) mod plan_stream;
 mod plan_target;
 mod publishers;
+mod recreated_queue;
+mod renamed_copies;
 mod replace_check;
 pub(super) mod replaced_copies;
 pub(super) mod restore_plan;

@@ -3,6 +3,7 @@
 
 use super::restore_plan::{Action, RestorePlan};
 use super::target_account::TargetAccount;
+use lifeboat_archive::internal::model::finding::topics;
 
 const STREAM_PREFIX: &str = "$MQTT_";
 const RETAINED_MESSAGES: &str = "$MQTT_rmsgs";
@@ -23,7 +24,7 @@ pub(super) async fn check_mqtt_state(
     };
     // The state outlives streams that were deleted.
     if is_replaced || target.connection.has_responder(SESSION_UPDATES).await {
-        plan.notes.push(String::from(
+        plan.findings.add(topics::TARGET_BEHAVIOUR, String::from(
             "a server that has served MQTT clients since its start keeps its old MQTT state, and does not serve the \
              restored retained messages and sessions; restart every such server after the restore",
         ));

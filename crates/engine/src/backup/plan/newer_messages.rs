@@ -1,5 +1,7 @@
 //! Says what a replacement takes from the existing stream when it goes back to the backup.
 
+use serde_json::Value;
+
 use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
 use crate::backup::overrides::Overrides;
@@ -8,8 +10,10 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::first_of;
 use crate::continuity::first_time_ns;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::{count, stream_differences};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::config::Change;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::model::{count, stream_differences};
 
 /// The messages of an existing stream that are younger than a backup.
 struct NewerRange {
@@ -27,9 +31,10 @@ impl RestorePlan {
         };
         if let Some(range) = find_newer(&target.connection, existing, backup).await {
             let note = self.describe_newer(&range, existing.state.last_seq);
-            self.notes.push(note);
+            self.findings.add(topics::REPLACEMENT, note);
         }
-        self.notes.extend(self.describe_lost_settings(existing));
+        self.findings
+            .add_all(topics::REPLACEMENT, self.describe_lost_settings(existing));
     }
 
     fn describe_lost_settings(&self, existing: &StreamInfo) -> Option<String> {
@@ -39,7 +44,12 @@ impl RestorePlan {
             .filter(|_| !has_marker(&existing.config))?;
         let live = Overrides::default().apply(live).ok()?;
         let changes = stream_differences(&self.named_config(), &live);
-        let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
+        let describe = |change: &Change| {
+            let old = describe_value(&change.old, live.get(&change.field));
+            let new = describe_value(&change.new, self.config.get(&change.field));
+            format!("{} {old} -> {new}", change.field)
+        };
+        let changes: Vec<_> = changes.iter().map(describe).collect();
         (!changes.is_empty()).then(|| {
             format!(
                 "the replacement changes the settings of the existing stream: {}",
@@ -62,6 +72,14 @@ impl RestorePlan {
         format!(
             "the existing stream is ahead of the backup by {messages}; the replacement leaves its sequences {first} to {last_sequence} only in the directory where that stream is saved{rollback}{remedy}"
         )
+    }
+}
+
+/// A [`Change`] has null in place of a default, such as one replica. The configuration has the `stated` value.
+fn describe_value(compared: &Value, stated: Option<&Value>) -> String {
+    match (compared, stated) {
+        (Value::Null, None | Some(Value::Null | Value::Object(_))) => String::from("none"),
+        (Value::Null, Some(value)) | (value, _) => value.to_string(),
     }
 }
 

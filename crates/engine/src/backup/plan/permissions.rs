@@ -12,7 +12,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
 use crate::backup::subject_guard::placeholder_of;
 use crate::jetstream::{Connection, chunk_subjects, draw_subject};
-use lifeboat_archive::model::count;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::topics;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {
@@ -52,8 +53,12 @@ pub(crate) async fn check_permissions(
             plan.waive(&lacking);
         } else {
             // A denied request can be the cause of the other obstacles.
-            plan.obstacles
-                .splice(..0, describe_denied(&plan.denied_subjects));
+            let others = std::mem::take(&mut plan.findings);
+            plan.findings.add_all(
+                topics::PERMISSION_DENIED,
+                describe_denied(&plan.denied_subjects),
+            );
+            plan.findings.extend(others);
         }
         all_denied.extend(plan.denied_subjects.iter().cloned());
     }
@@ -64,12 +69,6 @@ impl RestorePlan {
     /// Returns the permissions that the user of the planning connection lacks for this restore.
     pub fn missing_permissions(&self, connection: &Connection) -> Option<MissingPermissions> {
         MissingPermissions::of(connection, self.denied_subjects.clone())
-    }
-
-    /// Whether the permissions of the user allow the whole comparison with the backup.
-    #[doc(hidden)]
-    pub fn can_be_compared(&self) -> bool {
-        self.waivers.describe().is_none()
     }
 
     /// Only a restore that deletes nothing can go unchecked.
@@ -113,9 +112,10 @@ impl RestorePlan {
             step_down: denied(Purpose::StepDown),
             consumer_info: denied(Purpose::ConsumerInfo),
         };
-        self.notes.extend(self.waivers.describe());
+        self.findings
+            .add_all(topics::NOT_COMPARED, self.waivers.describe());
         if self.waivers.update {
-            self.notes.push(String::from(
+            self.findings.add(topics::INTERRUPTED_RESTORE, String::from(
                 "with these permissions, a failed or killed restore can leave a partial stream that looks complete; delete it before the next attempt",
             ));
         }

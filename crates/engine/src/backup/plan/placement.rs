@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError};
-use lifeboat_archive::model::config::{Storage, StreamConfig};
+use lifeboat_archive::internal::model::config::{Storage, StreamConfig};
 
 /// Begins the names of the empty streams that a plan creates for a moment.
 pub const PLACEMENT_PROBE_PREFIX: &str = "lifeboat-placement-";

@@ -10,8 +10,11 @@ use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::{RESETS_CONSUMERS_SINCE, SERVER_PING};
-use lifeboat_archive::offline::{ResumedConsumer, Resumption, SourceResumption, is_mirror};
-use lifeboat_archive::{ArchiveFormat, Compression, Consumer, ConsumerState};
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::{
+    ResumedConsumer, Resumption, SourceResumption, is_mirror,
+};
+use lifeboat_archive::internal::{ArchiveFormat, Compression, Consumer, ConsumerState};
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
@@ -51,7 +54,7 @@ impl RestorePlan {
         overrides: &Overrides,
     ) -> Result<()> {
         let server = self.server.clone();
-        let known_notes = self.notes.len();
+        let known = self.findings.iter().len();
         self.delays_first_sequence =
             self.has_first_sequence() && server < Some(Version::new(2, 11, 0));
         self.choose_consumers(backup, server.as_ref()).await?;
@@ -60,8 +63,7 @@ impl RestorePlan {
         self.keep_lasting_messages(backup).await?;
         self.newer
             .provisional
-            .notes
-            .extend_from_slice(&self.notes[known_notes..]);
+            .extend(self.findings.iter().skip(known).cloned());
         Ok(())
     }
 
@@ -72,7 +74,7 @@ impl RestorePlan {
         if !self.settings().is_in_memory() || restores_memory {
             return;
         }
-        let is_requested = overrides.set.iter().any(|(field, _)| field == "storage");
+        let is_requested = overrides.sets("storage");
         let target = match server {
             Some(version) => format!("the target has {version}"),
             None => format!(
@@ -80,14 +82,14 @@ impl RestorePlan {
             ),
         };
         if is_requested {
-            self.obstacles.push(format!(
+            self.findings.add(topics::NOT_RESTORABLE, format!(
                 "servers up to 2.14 restore a memory stream without its messages, and {target}; use --set storage=file"
             ));
             return;
         }
         self.config
             .insert(String::from("storage"), Value::from("file"));
-        self.notes.push(format!(
+        self.findings.add(topics::ADAPTED_SETTINGS, format!(
             "the memory stream is restored with file storage, because servers up to 2.14 would lose its messages, \
              and {target}"
         ));
@@ -112,7 +114,8 @@ impl RestorePlan {
         } else {
             self.adapt_memory_consumers(resumption.consumers_mut(), server);
         }
-        self.notes.extend(resumption.notes());
+        self.findings
+            .add_all(topics::RESUMPTION, resumption.notes());
         let keeps_dead_letters = server.is_some_and(|version| *version >= KEEPS_DEAD_LETTERS_SINCE);
         self.consumers = resumption.into_consumers(keeps_dead_letters);
         if self.format == ArchiveFormat::Message {
@@ -159,13 +162,16 @@ impl RestorePlan {
             }
         }
         if !reset.is_empty() {
-            self.notes.push(format!(
-                "consumers with memory storage resume at their ack floor: {}",
-                reset.join(", ")
-            ));
+            self.findings.add(
+                topics::RESUMPTION,
+                format!(
+                    "consumers with memory storage resume at their ack floor: {}",
+                    reset.join(", ")
+                ),
+            );
         }
         if !moved.is_empty() {
-            self.notes.push(format!(
+            self.findings.add(topics::ADAPTED_SETTINGS, format!(
                 "consumers with memory storage are restored with file storage, because the server would lose their \
                  position: {}; clients that create them again must not set mem_storage",
                 moved.join(", ")
@@ -206,9 +212,10 @@ impl RestorePlan {
         if self.rewrite_reason.is_some() || self.replicas() > 1 {
             self.sources.keep_start_time(&mut self.config);
         }
-        self.notes.extend_from_slice(self.sources.notes());
+        self.findings
+            .add_all(topics::RESUMPTION, self.sources.notes());
         if self.has_sources_on_one_replica() {
-            self.notes.push(String::from(
+            self.findings.add(topics::RESUMPTION, String::from(
                 "only the leader has the positions of the sources until they copy a message; another leader would \
                  copy removed messages again",
             ));
@@ -237,7 +244,8 @@ impl RestorePlan {
         if self.rewrite_reason.is_none() && self.replicas() == 1 {
             let known = self.sources.notes().len();
             self.sources.keep_start_time(&mut self.config);
-            (self.notes).extend_from_slice(&self.sources.notes()[known..]);
+            self.findings
+                .add_all(topics::RESUMPTION, &self.sources.notes()[known..]);
         }
         self.rewrite_reason.get_or_insert(reason);
     }

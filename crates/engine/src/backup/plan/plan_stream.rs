@@ -1,5 +1,6 @@
 //! Plans a restore before anything is changed, and collects all of its obstacles instead of stopping at the first.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures_util::future::BoxFuture;
@@ -7,41 +8,36 @@ use semver::Version;
 use tracing::debug;
 
 use super::backup_span::BackupSpan;
+use super::kept_upstreams::check_copies_of_kept;
+use super::other_account::compare_accounts;
 use super::permissions::check_permissions;
 use super::publishers::detect_publisher_of_backup;
+use super::recreated_queue::find_unfinished_jobs;
 use super::restore_plan::{Action, RestorePlan};
 use super::room::{plan_uploads, tier_of};
 use super::surroundings::check_surroundings;
-use super::target_account::{Keeping, TargetAccount};
+use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
 use crate::backup::error::{Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::compat::remarks::is_about_redelivery;
-use lifeboat_archive::model::Identity;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::offline::raise_size_limit;
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::offline::SavedConsumer;
+use lifeboat_archive::internal::offline::raise_size_limit;
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
 ///
 /// # Errors
 /// When the backup is damaged, a server does not respond, or the options contradict each other.
-pub async fn plan_restore(
-    connection: &Connection,
-    directory: &Path,
-    options: &RestoreOptions,
-) -> Result<(StreamBackup, RestorePlan)> {
-    plan_restore_keeping(connection, directory, options, None).await
-}
-
-pub(crate) fn plan_restore_keeping<'a>(
+pub fn plan_restore<'a>(
     connection: &'a Connection,
     directory: &'a Path,
     options: &'a RestoreOptions,
-    keeping: Option<Keeping>,
 ) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
     Box::pin(async move {
         // Both take some time: listening for publishers, and reading a large archive.
@@ -50,9 +46,9 @@ pub(crate) fn plan_restore_keeping<'a>(
             detect_publisher_of_backup(connection, directory)
         );
         let backup = backup?;
-        let mut target = TargetAccount::fetch(connection).await?;
-        target.keeping = keeping;
-        let mut plan = plan_alone(&target, &backup, options).await?;
+        let target = TargetAccount::fetch(connection).await?;
+        let mut plan = plan_stream(&target, &backup, options).await?;
+        check_target(&target, &backup, options, &mut plan).await?;
         if plan.sends_messages() {
             plan.warn_about_publisher(published.as_deref());
         }
@@ -60,44 +56,41 @@ pub(crate) fn plan_restore_keeping<'a>(
     })
 }
 
-/// Plans the restore of a stream that no other one accompanies.
-pub(crate) async fn plan_alone(
+/// Makes the checks that the plan of an account makes for all of its streams together.
+pub(crate) async fn check_target(
     target: &TargetAccount,
     backup: &StreamBackup,
     options: &RestoreOptions,
-) -> Result<RestorePlan> {
-    let mut plan = plan_restore_into(target, backup, options).await?;
-    let alone = vec![(backup, &mut plan)];
+    plan: &mut RestorePlan,
+) -> Result<()> {
+    let alone = vec![(backup, &mut *plan)];
     let surroundings = check_surroundings(target, alone, &BackupSpan::default()).await?;
-    plan.obstacles.extend(surroundings.exceeded);
-    plan.notes.extend(describe_accounts(backup, target));
-    plan.notes.extend(surroundings.notes);
-    plan.notes.extend(target.describe_unconfirmed_loading());
-    check_permissions(&target.connection, vec![&mut plan], options).await?;
-    Ok(plan)
+    plan.findings
+        .add_all(topics::NO_ROOM, surroundings.exceeded);
+    plan.findings
+        .extend(compare_accounts(&backup.files.origin(), &target.origin));
+    plan.refuse_if_all_expired();
+    if plan.action == Action::Skip {
+        let kept = BTreeMap::from([(plan.stream.as_str(), backup)]);
+        let remarks =
+            check_copies_of_kept(target, &kept, &BTreeSet::new(), &BackupSpan::default()).await;
+        plan.findings.extend(remarks);
+    }
+    plan.findings.extend(surroundings.findings);
+    plan.findings.add_all(
+        topics::TARGET_BEHAVIOUR,
+        target.describe_unconfirmed_loading(),
+    );
+    check_permissions(&target.connection, vec![plan], options).await?;
+    Ok(())
 }
 
-/// Names the accounts of a backup and of its target, unless they are known to be the same.
-pub(crate) fn describe_accounts(backup: &StreamBackup, target: &TargetAccount) -> Option<String> {
-    let (saved, own) = (backup.files.origin(), &target.origin);
-    (saved.compare(own) != Identity::Same)
-        .then(|| format!("the backup is of {saved}; the target is {own}"))
-}
-
-/// Plans the restore of one of several streams. Like [`plan_restore`], but the caller has to check the
-/// permissions, the limits of the account, and whether clients publish.
+/// Plans how an open backup is uploaded. Does not check the permissions, the limits of the account, or whether
+/// clients publish.
 ///
 /// # Errors
 /// When the options contradict each other, or no server responds for an existing stream.
-pub async fn plan_restore_into(
-    target: &TargetAccount,
-    backup: &StreamBackup,
-    options: &RestoreOptions,
-) -> Result<RestorePlan> {
-    plan_restore_into_boxed(target, backup, options).await
-}
-
-fn plan_restore_into_boxed<'a>(
+pub fn plan_stream<'a>(
     target: &'a TargetAccount,
     backup: &'a StreamBackup,
     options: &'a RestoreOptions,
@@ -117,10 +110,12 @@ pub(super) async fn begin_stream_plan(
 ) -> Result<RestorePlan> {
     let mut plan = plan_offline(backup, options)?;
     plan.find_saved_streams(target);
-    if let Some(keeping) = &target.keeping {
+    if let Some(keeping) = &options.keep_newer {
         plan.newer.only_consumer.clone_from(&keeping.only_consumer);
         plan.keep_settings(target, backup, &options.overrides)?;
     }
+    plan.unlink_if_renamed(backup, &options.overrides);
+    plan.is_on_standalone = target.connection.is_standalone();
     if plan.settings().is_in_memory() {
         let version = target.version(&plan.config).await;
         plan.choose_storage(version.as_ref(), &options.overrides);
@@ -155,9 +150,15 @@ pub(super) async fn finish_stream_plan(
     plan.plan_consumer_limit(&target.totals);
     plan.check_name(target, backup, options.if_exists).await?;
     if plan.action == Action::Skip {
-        plan.obstacles.clear();
+        plan.findings.retain(|finding| !finding.kind().is_refusal());
+        if let Some(existing) = target.stream(&plan.stream) {
+            let unfinished =
+                find_unfinished_jobs(&target.connection, existing, &backup.files).await;
+            plan.findings.extend(unfinished);
+        }
     }
     if plan.sends_messages() {
+        plan.count_expired(backup).await?;
         plan.check_servers(target).await;
         plan.check_api_level(target, backup);
         plan.replace_reserved_deliver_subjects(target).await;
@@ -167,7 +168,7 @@ pub(super) async fn finish_stream_plan(
     if plan.action == Action::Replace {
         plan.check_replacement(target).await;
         plan.find_later_messages(&target.connection, backup).await;
-        match &target.keeping {
+        match &options.keep_newer {
             Some(keeping) => {
                 plan.forecast_merge(target, keeping, backup, overrides)
                     .await
@@ -204,10 +205,20 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
         bytes,
         age_ns: if messages > 0 { backup.age_ns() } else { 0 },
     };
+    let mut findings = Findings::default();
+    findings.add_all(
+        topics::EVICTING_SETTINGS,
+        eviction_obstacles(original, &config, stored),
+    );
+    findings.extend(findings_of(&backup.missing, &notes_of(backup)));
+    let reports = backup.files.saved_consumers.iter();
+    findings.add_all(
+        topics::SKIPPED_MESSAGES,
+        reports.filter_map(SavedConsumer::describe_skipped),
+    );
     Ok(RestorePlan {
-        obstacles: eviction_obstacles(original, &config, stored),
-        missing: backup.missing.clone(),
-        notes: notes_of(backup),
+        findings,
+        allowances: options.allowances.clone(),
         messages,
         last_sequence: backup.scan.last_sequence,
         bytes,

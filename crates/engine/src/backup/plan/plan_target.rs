@@ -12,6 +12,7 @@ use crate::backup::restore_marker::{MarkerOwner, find_owner, has_marker};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories, withdrawn_subjects};
 use crate::jetstream::{RequestError, StreamInfo, UNSTARTED_STREAM};
+use lifeboat_archive::internal::model::finding::topics;
 
 /// The metadata key for the API level that the settings of a stream require (ADR-44).
 const REQUIRED_LEVEL: &str = "_nats.req.level";
@@ -70,7 +71,7 @@ impl RestorePlan {
         }
         self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
         if self.has_placeholder && target.stream(&self.stream).is_none() {
-            self.notes.push(String::from(
+            self.findings.add(topics::INTERRUPTED_RESTORE, String::from(
                 "a replacement of it was interrupted; the stream that was deleted then is saved in a directory \
                  named *-replaced-*",
             ));
@@ -84,7 +85,7 @@ impl RestorePlan {
             && !is_marked
             && if_exists != IfExists::Replace
         {
-            self.missing.push(format!(
+            self.findings.add(topics::KEPT_STREAM_LACKS_DATA, format!(
                 "a replacement of the existing stream is running or was killed, so the stream lacks its subjects {subjects}; \
                  to finish a killed replacement, restore with --if-exists replace"
             ));
@@ -98,9 +99,12 @@ impl RestorePlan {
             Some(MarkerOwner::Unknown) => {
                 self.denied_subjects
                     .insert(target.connection.inbox_pattern());
-                self.obstacles.push(String::from(
-                    "it is unknown whether an earlier restore of the stream is still running",
-                ));
+                self.findings.add(
+                    topics::NOT_RESTORABLE,
+                    String::from(
+                        "it is unknown whether an earlier restore of the stream is still running",
+                    ),
+                );
                 self.action = Action::VerifyExisting;
                 return Ok(());
             }
@@ -127,14 +131,17 @@ impl RestorePlan {
         if is_saved && if_exists == IfExists::Replace {
             self.frees_name = true;
         } else {
-            self.obstacles.push(String::from(UNSTARTED_STREAM));
+            self.findings
+                .add(topics::NOT_RESTORABLE, String::from(UNSTARTED_STREAM));
         }
     }
 
     /// Keeps the existing stream, and reports what that lacks of the backup.
     fn keep(&mut self, info: &StreamInfo, backup: &StreamBackup) -> Action {
-        self.missing
-            .extend(describe_kept(info, SavedContent::of_archive(backup)));
+        self.findings.add_all(
+            topics::KEPT_STREAM_LACKS_DATA,
+            describe_kept(info, SavedContent::of_archive(backup)),
+        );
         Action::Skip
     }
 
@@ -151,30 +158,35 @@ impl RestorePlan {
             )
         };
         self.action = action;
-        self.notes.push(String::from(note));
+        self.findings
+            .add(topics::INTERRUPTED_RESTORE, String::from(note));
     }
 
     /// Finds the reasons for which servers would reject the stream.
     pub(super) async fn check_servers(&mut self, target: &TargetAccount) {
         let subjects = self.subjects();
-        self.obstacles
-            .extend(target.overlaps(&self.stream, &subjects));
+        self.findings.add_all(
+            topics::NOT_RESTORABLE,
+            target.overlaps(&self.stream, &subjects),
+        );
         let replicas = self.replicas();
         if target.connection.is_standalone() {
             if replicas > 1 {
-                self.obstacles.push(format!(
+                self.findings.add(topics::NOT_RESTORABLE, format!(
                     "it has {replicas} replicas, but the server is not clustered; use --replicas 1"
                 ));
             }
         } else if let Some(placement) = Placement::of(&self.config, replicas)
             && let Some(reason) = target.placement_error(placement).await
         {
-            self.obstacles.push(format!(
+            self.findings.add(topics::NOT_RESTORABLE, format!(
                 "the cluster has no suitable servers for it; use --cluster, --tag or --replicas ({reason})"
             ));
         }
-        self.obstacles
-            .extend(self.exceeded_stream_limits(&target.totals));
+        self.findings.add_all(
+            topics::NOT_RESTORABLE,
+            self.exceeded_stream_limits(&target.totals),
+        );
     }
 
     /// Adds a note if the server does not support all settings. Servers before 2.12 silently drop settings that
@@ -191,7 +203,7 @@ impl RestorePlan {
         let manifest = backup.files.manifest.as_ref();
         let origin = manifest.and_then(|manifest| manifest.server.as_ref());
         let origin = origin.map_or_else(String::new, |version| format!(" (created on {version})"));
-        self.notes.push(format!(
+        self.findings.add(topics::TARGET_BEHAVIOUR, format!(
             "the stream{origin} uses features of API level {required}, but the target has level {level}: it drops \
              those settings or rejects them"
         ));

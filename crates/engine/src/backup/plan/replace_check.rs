@@ -19,8 +19,9 @@ use crate::backup::subject_guard::restore_subjects;
 
 use crate::backup::undo::first_of;
 use crate::jetstream::{Connection, ConsumerInfo, RequestError, RestoreTuning, StreamInfo};
-use lifeboat_archive::offline::raise_size_limit;
-use lifeboat_archive::{Consumer, ConsumerState};
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::raise_size_limit;
+use lifeboat_archive::internal::{Consumer, ConsumerState};
 
 /// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many
 /// streams, and overlapping subjects.
@@ -42,11 +43,11 @@ impl RestorePlan {
         let Some(existing) = target.stream(&self.stream) else {
             return;
         };
-        if self.obstacles.is_empty() {
+        if !self.is_refused() {
             let rejection = self.ask_server(&target.connection).await;
-            self.obstacles.extend(rejection);
+            self.findings.add_all(topics::NOT_RESTORABLE, rejection);
         }
-        if !self.obstacles.is_empty() {
+        if self.is_refused() {
             return;
         }
         let way_back = Self::way_back(existing, target).await;
@@ -54,11 +55,12 @@ impl RestorePlan {
         if !self.newer.keeps_stream {
             self.note_lost_consumers(&way_back.consumers);
         }
-        self.denied_subjects.extend(way_back.denied_subjects);
-        if !way_back.obstacles.is_empty() {
-            self.obstacles.push(format!(
+        self.denied_subjects
+            .extend(way_back.denied_subjects.iter().cloned());
+        if way_back.is_refused() {
+            self.findings.add(topics::NOT_RESTORABLE, format!(
                 "the existing stream could not be put back if the restore fails ({}); remove that obstacle first, or restore beside it with --rename",
-                way_back.obstacles.join("; ")
+                way_back.refusals().join("; ")
             ));
         }
     }
@@ -71,7 +73,7 @@ impl RestorePlan {
             .map(|consumer| consumer.name.as_str())
             .collect();
         if !deleted.is_empty() {
-            self.notes.push(format!(
+            self.findings.add(topics::REPLACEMENT, format!(
                 "the replacement deletes the durable consumers that the backup lacks, so create them again: {}",
                 deleted.join(", ")
             ));
@@ -87,10 +89,13 @@ impl RestorePlan {
         });
         let setbacks: Vec<_> = setbacks.collect();
         if !setbacks.is_empty() {
-            self.notes.push(format!(
-                "the replacement moves the ack floors of consumers back: {}",
-                first_of(setbacks)
-            ));
+            self.findings.add(
+                topics::REPLACEMENT,
+                format!(
+                    "the replacement moves the ack floors of consumers back: {}",
+                    first_of(setbacks)
+                ),
+            );
         }
     }
 
@@ -119,13 +124,13 @@ impl RestorePlan {
         let limits = tier_of(&target.totals, plan.replicas()).limits;
         plan.upload.requires_max_bytes = limits.max_bytes_required;
         let shortages = find_obstacles_of_way_back(target, &plan).await;
-        plan.obstacles.extend(shortages);
+        plan.findings.add_all(topics::NOT_RESTORABLE, shortages);
         // Limits can be lowered below what a stream and its consumers have, and accounts can't read those of servers.
-        if plan.obstacles.is_empty() {
+        if !plan.is_refused() {
             let rejection = plan.ask_server(&target.connection).await;
-            plan.obstacles.extend(rejection);
+            plan.findings.add_all(topics::NOT_RESTORABLE, rejection);
             let rejection = plan.ask_for_consumers(&target.connection).await;
-            plan.obstacles.extend(rejection);
+            plan.findings.add_all(topics::NOT_RESTORABLE, rejection);
         }
         plan
     }
@@ -139,9 +144,10 @@ impl RestorePlan {
                 return;
             }
             Err(error) => {
-                return self
-                    .obstacles
-                    .push(format!("its consumers are unknown: {error}"));
+                return self.findings.add(
+                    topics::NOT_RESTORABLE,
+                    format!("its consumers are unknown: {error}"),
+                );
             }
         };
         let silent = list.unresponsive.into_iter().map(|name| ConsumerInfo {

@@ -4,18 +4,20 @@
 //! a queue that is restored before it. Those that it has taken since its backup are only in it.
 //!
 //! When in doubt, the replacement is refused. For example, ARCHIVE sources the queue JOBS, and receives a message
-//! during the restore. If JOBS can't be read then, the message counts as a job that only ARCHIVE has. But an upstream
-//! that never responds stops no replacement, because a lost region must not block a recovery.
+//! during the restore. If JOBS can't be read then, the message counts as a job that only ARCHIVE has. If JOBS is lost for
+//! good, the user allows the replacement.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::restore_plan::{Action, RestorePlan};
+use super::upstream_state::{Upstream, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
     Connection, ConsumerInfo, ConsumerList, StreamInfo, is_unused_holder, reader_of,
 };
-use lifeboat_archive::model::parse_time_ns;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::model::parse_time_ns;
 
 /// Adds an obstacle to each restored queue whose jobs a replaced copy would take, and to its replaced copies.
 pub(crate) fn refuse_replaced_readers(
@@ -50,7 +52,10 @@ pub(crate) fn refuse_replaced_readers(
         // The plans of its other copies count on its restore.
         let copies = readers.iter().filter(|(_, own)| *own == queue);
         for index in BTreeSet::from_iter(copies.map(|(copy, _)| *copy).chain([queue])) {
-            streams[index].2.obstacles.push(text.clone());
+            streams[index]
+                .2
+                .findings
+                .add(topics::NOT_RESTORABLE, text.clone());
         }
     }
 }
@@ -94,19 +99,36 @@ impl RestorePlan {
             "create a durable consumer of {name} that no client uses, without inactive_threshold, and delete it only when the restored stream has copied the jobs"
         );
         match (self.action == Action::Replace, is_led && has_none) {
-            (true, false) if !is_led => self.obstacles.push(format!(
+            (true, false) if !is_led => self.findings.add(topics::NOT_RESTORABLE, format!(
                 "its upstream {name} is an interest stream without a leader, so it is unknown whether it drops jobs when the existing stream is deleted; recover {name} first"
             )),
-            (true, false) => self.obstacles.push(format!(
+            (true, false) => self.findings.add(topics::NOT_RESTORABLE, format!(
                 "its upstream {name} is an interest stream, and drops the jobs that wait for the existing stream when that is deleted; {remedy}"
             )),
-            (true, true) => self.notes.push(format!(
+            (true, true) => self.findings.add(topics::RELATED_STREAM, format!(
                 "its upstream {name} is an interest stream, and keeps no jobs for it during the replacement; stop the publishers, or {remedy}"
             )),
-            (false, false) => self.notes.push(format!(
+            (false, false) => self.findings.add(topics::RELATED_STREAM, format!(
                 "its upstream {name} is an interest stream, and can drop the jobs that wait for it if this restore fails; to be safe, {remedy}"
             )),
             (false, true) => {}
+        }
+    }
+
+    /// Adds a harm to the replacement of a copy whose upstream can be a queue. A merge keeps the messages of the copy.
+    pub(super) fn guard_silent_upstream(&mut self, upstream: &Upstream<'_>) {
+        let UpstreamState::Unknown(reason) = &upstream.state else {
+            return;
+        };
+        let has_messages = self
+            .existing
+            .as_ref()
+            .is_some_and(|existing| existing.messages > 0);
+        if self.action == Action::Replace && has_messages && !self.newer.keeps_stream {
+            self.findings.add(topics::SILENT_UPSTREAM, format!(
+                "its upstream {} does not respond ({reason}); if that is a queue, the replacement loses the jobs that it has handed over; recover it first, or add --keep-newer",
+                upstream.label
+            ));
         }
     }
 
@@ -132,7 +154,8 @@ impl RestorePlan {
     pub(super) fn guard_taken_jobs(
         &mut self,
         backup: &StreamBackup,
-        (key, upstream): (&str, &StreamInfo),
+        key: &str,
+        upstream: &StreamInfo,
         position: u64,
     ) {
         if !self.sends_messages() || !upstream.settings().is_queue() {
@@ -147,17 +170,19 @@ impl RestorePlan {
         };
         self.queues.insert(key.to_owned(), saved);
         match describe_removed_jobs(upstream, saved).filter(|_| self.has_later_messages) {
-            Some(gap) => self
-                .obstacles
-                .push(describe_taken_jobs(&gap, upstream.name())),
-            None => self.notes.extend(
+            Some(gap) => self.findings.add(
+                topics::NOT_RESTORABLE,
+                describe_taken_jobs(&gap, upstream.name()),
+            ),
+            None => self.findings.add_all(
+                topics::REMOVED_JOBS,
                 describe_removed_jobs(upstream, position)
                     .map(|gap| format!("{gap}, so it will not receive those")),
             ),
         }
     }
 
-    /// Describes the jobs that the existing copy can have taken since it was planned. Nothing stops it before its deletion.
+    /// Describes the jobs that the existing copy can have taken since it was planned.
     pub(crate) async fn find_jobs_taken_since(&self, connection: &Connection) -> Option<String> {
         let planned = self.existing.as_ref().filter(|_| !self.queues.is_empty())?;
         let own = connection.leader_info(&self.stream).await;

@@ -10,10 +10,11 @@ use serde_json::{Map, Value};
 use super::upload_form::UploadPlan;
 use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::{Retention, RetentionPolicy};
-use lifeboat_archive::offline::SourceResumption;
-use lifeboat_archive::{ArchiveFormat, Consumer, Expiry};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
+use lifeboat_archive::internal::offline::SourceResumption;
+use lifeboat_archive::internal::{ArchiveFormat, Consumer, Expiry};
 
 /// What a restore would do.
 #[derive(Debug, Clone)]
@@ -54,21 +55,25 @@ pub struct RestorePlan {
     pub(crate) sources: SourceResumption,
     /// Number of messages.
     pub messages: u64,
+    /// Number of those messages that have expired.
+    pub expired: u64,
     /// The last sequence.
     pub last_sequence: u64,
     /// Size of the messages in the stream, in bytes.
     pub bytes: u64,
-    /// What the original stream had and the backup lacks, and what mirrors and sources can skip or repeat, in sentences.
-    pub missing: Vec<String>,
-    /// What prevents the restore, in sentences.
-    pub obstacles: Vec<String>,
+    /// What prevents the restore, what it would harm, and what the restored stream would lack.
+    pub findings: Findings,
+    /// The findings that the user accepts.
+    pub(crate) allowances: Allowances,
     /// The subjects that the restore needs, and that its user may not publish to.
     pub(crate) denied_subjects: BTreeSet<String>,
     pub(crate) waivers: Waivers,
-    /// Additional information, in sentences.
-    pub notes: Vec<String>,
     /// Whether it or one of its copies can skip or repeat messages.
     pub(crate) has_harm: bool,
+    /// Whether it is renamed, and still has upstreams that the user has not named.
+    pub(crate) is_second_copy: bool,
+    /// Whether its server is not clustered.
+    pub(crate) is_on_standalone: bool,
     /// How far it has copied each upstream that it fits, by the key of that in its headers.
     pub(crate) positions: BTreeMap<String, u64>,
     /// Whether the existing stream is a copy that can have messages from after its backup.
@@ -133,13 +138,6 @@ pub(crate) struct NewerPlan {
     pub(crate) provisional: Findings,
 }
 
-/// Some of the sentences of a plan.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Findings {
-    pub(crate) notes: Vec<String>,
-    pub(crate) missing: Vec<String>,
-}
-
 impl RestorePlan {
     /// Creates a plan for an empty stream.
     pub(crate) fn new(stream: String, config: Map<String, Value>) -> Self {
@@ -162,14 +160,16 @@ impl RestorePlan {
             consumers: Vec::new(),
             sources: SourceResumption::default(),
             messages: 0,
+            expired: 0,
             last_sequence: 0,
             bytes: 0,
-            missing: Vec::new(),
-            obstacles: Vec::new(),
+            findings: Findings::default(),
+            allowances: Allowances::default(),
             denied_subjects: BTreeSet::new(),
             waivers: Waivers::default(),
-            notes: Vec::new(),
             has_harm: false,
+            is_second_copy: false,
+            is_on_standalone: false,
             positions: BTreeMap::new(),
             has_later_messages: false,
             queues: BTreeMap::new(),
@@ -188,13 +188,35 @@ impl RestorePlan {
             let stream = self.stream.clone();
             return Err(BackupError::StreamExists(stream));
         }
-        if self.obstacles.is_empty() {
+        if !self.is_refused() {
             return Ok(());
         }
         Err(BackupError::NotRestorable {
             stream: self.stream.clone(),
-            reasons: self.obstacles.join("; "),
+            reasons: self.refusals().join("; "),
         })
+    }
+
+    /// Returns the reasons for which the restore is refused.
+    pub fn refusals(&self) -> Vec<String> {
+        self.allowances
+            .refusals(&self.findings.clone().of_stream(&self.stream))
+    }
+
+    pub(crate) fn is_refused(&self) -> bool {
+        !self.refusals().is_empty()
+    }
+
+    /// Whether the restore can't work. An account is restored without such a stream, but not at all if a plan has a harm.
+    pub(crate) fn has_obstacle(&self) -> bool {
+        self.findings.has(Kind::Obstacle) || self.action == Action::NameInUse
+    }
+
+    /// Returns the harms that the user accepts.
+    pub fn allowed_harms(&self) -> Vec<String> {
+        let mut findings = self.findings.clone().of_stream(&self.stream);
+        findings.retain(|finding| self.allowances.covers(finding));
+        findings.texts(Kind::Harm)
     }
 
     /// Returns the configuration with the name of the restored stream.
@@ -210,36 +232,44 @@ impl RestorePlan {
     }
 
     pub(super) fn add_provisional(&mut self, findings: Findings) {
-        self.notes.extend_from_slice(&findings.notes);
-        self.missing.extend_from_slice(&findings.missing);
-        self.newer.provisional.notes.extend(findings.notes);
-        self.newer.provisional.missing.extend(findings.missing);
+        self.findings.extend(findings.clone());
+        self.newer.provisional.extend(findings);
     }
 
     pub(super) fn remove_provisional(&mut self) {
         let provisional = std::mem::take(&mut self.newer.provisional);
-        self.notes.retain(|note| !provisional.notes.contains(note));
-        self.missing
-            .retain(|lack| !provisional.missing.contains(lack));
+        self.findings
+            .retain(|finding| !provisional.contains(finding));
     }
 
     pub(super) fn remove_repeated_findings(&mut self) {
         let mut known = BTreeSet::new();
-        self.missing.retain(|lack| known.insert(lack.clone()));
-        self.notes.retain(|note| known.insert(note.clone()));
+        self.findings
+            .retain(|finding| known.insert(finding.text.clone()));
     }
 
     /// A restore is complete only if all copies are known to follow their upstreams again.
     pub(super) fn add_harm(&mut self, harm: Option<String>) {
         self.has_harm |= harm.is_some();
-        self.missing.extend(harm);
+        self.findings.add_all(topics::BROKEN_COPY, harm);
     }
 
-    /// Turns the notes about sources that can skip messages into harms. A restore test has no messages that they could skip.
+    /// Makes the restore incomplete if a source can skip or repeat messages. In a restore test, these stay notes.
     pub(crate) fn report_doubts(&mut self) {
         let doubts = self.sources.doubts();
         self.has_harm |= !doubts.is_empty();
-        (self.missing).extend(self.notes.extract_if(.., |note| doubts.contains(note)));
+        self.findings
+            .retain(|finding| !doubts.contains(&finding.text));
+        self.findings.add_all(topics::BROKEN_COPY, doubts);
+        self.report_repeats();
+    }
+
+    pub(super) fn report_repeats(&mut self) {
+        let repeats = self.sources.repeats();
+        self.findings.retain(|finding| {
+            finding.topic != topics::REPEATED_COPIES && !repeats.contains(&finding.text)
+        });
+        self.findings.add_all(topics::REPEATED_COPIES, repeats);
     }
 
     /// Whether the existing stream copies other upstreams than the backup, or with other settings.

@@ -6,6 +6,7 @@ use super::deliver_subjects::unused_subject;
 use super::restore_plan::RestorePlan;
 use crate::jetstream::serves_source;
 use crate::links::{Reader, describe_lagging_consumer};
+use lifeboat_archive::internal::model::finding::topics;
 
 impl RestorePlan {
     /// Describes the restored stream as the copy of a queue.
@@ -64,11 +65,16 @@ impl RestorePlan {
         }
         consumer.state.ack_floor.stream = reader.position;
         consumer.resume_at_ack_floor();
-        self.notes.push(format!(
-            "consumer {} continues after sequence {}, because stream {} has the messages up to there; a work queue can keep \
-             those until you purge them",
+        let text = format!(
+            "consumer {} continues after sequence {}, because stream {} has the messages up to there",
             consumer.name, reader.position, reader.stream
-        ));
+        );
+        if self.is_on_standalone && self.settings().is_work_queue() {
+            let text = format!("{text}; the work queue can keep those until you purge them");
+            self.findings.add(topics::COPIED_JOBS, text);
+        } else {
+            self.findings.add(topics::RESUMPTION, text);
+        }
         self.rewrite_for_consumers();
     }
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::restore_plan::RestorePlan;
 use super::room::{tier_name, tier_of};
 use crate::jetstream::AccountTotals;
+use lifeboat_archive::internal::model::finding::topics;
 
 /// The API level from which servers limit the consumers of a stream if neither it nor its account does (2.15).
 const LIMITS_CONSUMERS_SINCE: u64 = 5;
@@ -26,7 +27,7 @@ impl RestorePlan {
         let count = self.consumers.len();
         self.has_default_consumer_limit = true;
         if count >= DEFAULT_MAX_CONSUMERS {
-            self.notes.push(format!(
+            self.findings.add(topics::TARGET_BEHAVIOUR, format!(
                 "its {count} consumers are restored, but servers reject new ones from {DEFAULT_MAX_CONSUMERS} on, unless \
                  default_max_consumers or the max_consumers of the stream is higher"
             ));

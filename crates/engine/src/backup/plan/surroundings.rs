@@ -12,6 +12,7 @@ use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
+use lifeboat_archive::internal::model::finding::topics;
 
 /// Adds obstacles and notes to the plans. Returns those that belong to no single stream.
 pub(crate) async fn check_surroundings(
@@ -29,18 +30,22 @@ pub(crate) async fn check_surroundings(
     let mut plans: Vec<&mut RestorePlan> = plans.filter(|plan| plan.sends_messages()).collect();
     let mut surroundings = check_limits(target, &mut plans).await;
     // In an account, the others are restored without such a stream, so its existing one survives.
-    streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
+    streams.retain(|(_, plan)| is_alone || !plan.has_obstacle());
     check_upstreams(target, &mut streams, span).await?;
     let all = streams.iter_mut();
     refuse_replaced_readers(&mut Vec::from_iter(
         all.map(|(backup, plan)| (&target.connection, *backup, &mut **plan)),
     ));
-    streams.retain(|(_, plan)| is_alone || plan.obstacles.is_empty());
+    streams.retain(|(_, plan)| is_alone || !plan.has_obstacle());
     let unknown = check_copies(target, &mut streams).await;
-    surroundings.notes.extend(unknown);
+    surroundings
+        .findings
+        .add_all(topics::RELATED_STREAM, unknown);
     let plans = streams.iter().map(|(_, plan)| &**plan);
     let unchecked = describe_other_domains(target, plans);
-    surroundings.notes.extend(unchecked);
+    surroundings
+        .findings
+        .add_all(topics::RELATED_STREAM, unchecked);
     check_mqtt_state(target, streams.into_iter().map(|(_, plan)| plan)).await;
     Ok(surroundings)
 }

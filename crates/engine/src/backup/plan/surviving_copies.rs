@@ -24,7 +24,8 @@ use crate::links::{
     Recollection, Restart, RestoredUpstream, RunningCopy, SearchBudget, Upstream, Verdict,
     recreation_warning, restart_source,
 };
-use lifeboat_archive::model::continuity::LastCopied;
+use lifeboat_archive::internal::model::continuity::LastCopied;
+use lifeboat_archive::internal::model::finding::{Finding, topics};
 
 /// A restored stream and a copy of it that survives.
 pub(crate) struct Survivor<'a> {
@@ -38,7 +39,7 @@ pub(crate) struct Survivor<'a> {
 pub(crate) enum Survival {
     Follows(Reader),
     /// The harm with its remedy.
-    Harmed(String),
+    Harmed(Finding),
 }
 
 /// Adds each harmed copy to the plan of its upstream. Returns a note about streams that could not be checked.
@@ -105,7 +106,7 @@ impl Survival {
     fn harm(&self) -> Option<&str> {
         match self {
             Self::Follows(_) => None,
-            Self::Harmed(harm) => Some(harm),
+            Self::Harmed(harm) => Some(&harm.text),
         }
     }
 }
@@ -115,8 +116,11 @@ impl RestorePlan {
         match survival {
             Survival::Follows(reader) => self.advance_consumer_of(&reader),
             // Several sources of one stream can have the same harm.
-            Survival::Harmed(harm) if self.missing.contains(&harm) => {}
-            Survival::Harmed(harm) => self.add_harm(Some(harm)),
+            Survival::Harmed(harm) if self.findings.contains(&harm) => {}
+            Survival::Harmed(harm) => {
+                self.has_harm = true;
+                self.findings.push(harm);
+            }
         }
     }
 }
@@ -137,15 +141,23 @@ impl Survivor<'_> {
         }
 
         let verdict = link.judge();
+        // A doubt predicts no harm, and a copy that drops messages is repaired after the restore.
+        let is_predicted = matches!(verdict, Verdict::Skips(_) | Verdict::Repeats(_));
+        let topic = if is_predicted && self.plan.sends_messages() {
+            topics::HARMED_COPIES
+        } else {
+            topics::BROKEN_COPY
+        };
         match self.describe(&verdict) {
             None => Survival::Follows(reader),
             // Its remedy creates no stream again.
-            Some(harm) if matches!(verdict, Verdict::Drops(_)) => Survival::Harmed(harm),
+            Some(harm) if matches!(verdict, Verdict::Drops(_)) => {
+                Survival::Harmed(Finding::new(topic, harm))
+            }
             Some(harm) => {
                 let retention = self.copy.info.settings().retention();
-                Survival::Harmed(
-                    harm + &recreation_warning(retention, self.plan.settings().retention()),
-                )
+                let warning = recreation_warning(retention, self.plan.settings().retention());
+                Survival::Harmed(Finding::new(topic, harm + &warning))
             }
         }
     }

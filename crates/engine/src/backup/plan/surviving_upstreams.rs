@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use tokio::time::{Instant, timeout_at};
 
 use super::backup_span::BackupSpan;
-use super::restore_plan::RestorePlan;
+use super::restore_plan::{Action, RestorePlan};
 
 use super::target_account::TargetAccount;
 use super::upstream_history::{read_last_copied, with_removed};
@@ -16,20 +16,22 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::links::{CHECK_TIMEOUT, Doubt, Reader, SearchBudget, Verdict};
-use lifeboat_archive::model::continuity::LastCopied;
-use lifeboat_archive::model::copy_configs;
-use lifeboat_archive::offline::{SourcePositions, is_mirror};
+use lifeboat_archive::internal::model::continuity::LastCopied;
+use lifeboat_archive::internal::model::copy_configs;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
 
 pub(super) const MAX_CONCURRENT: usize = 16;
 
 /// Why a restored copy can skip messages of an upstream.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Misfit {
     /// The harm and its remedy.
     pub text: String,
     /// Whether the harm is known. Otherwise nothing rules it out.
     pub is_certain: bool,
+    /// Whether the upstream is not restored too.
+    has_staying_upstream: bool,
 }
 
 /// Adds what each stream can skip of its upstreams.
@@ -73,7 +75,8 @@ pub(crate) fn readers_of(
 
 /// Like [`check_upstreams`], for the upstreams that only the plan of a system knows.
 pub(crate) async fn check_linked_upstreams<'a>(
-    (backup, plan): (&StreamBackup, &mut RestorePlan),
+    backup: &StreamBackup,
+    plan: &mut RestorePlan,
     state_of: impl Fn(UpstreamName<'_>) -> Option<UpstreamState<'a>>,
     budget: &SearchBudget,
 ) -> Result<()> {
@@ -91,7 +94,8 @@ pub(crate) async fn check_linked_upstreams<'a>(
 /// # Errors
 /// If the backup of the copy can't be read.
 pub async fn find_misfits(
-    (backup, config): (&StreamBackup, &Map<String, Value>),
+    backup: &StreamBackup,
+    config: &Map<String, Value>,
     upstreams: &[(&Value, &StreamBackup)],
     span: &BackupSpan,
 ) -> Result<Vec<Misfit>> {
@@ -107,9 +111,22 @@ pub async fn find_misfits(
     compare(backup, &mut plan, &upstreams, budget).boxed().await
 }
 
+/// A missing copy is restored even if it does not fit, because that loses nothing. One with messages may follow an upstream that stays.
 fn add_harms(plan: &mut RestorePlan, misfits: Vec<Misfit>) {
+    let has_messages = plan
+        .existing
+        .as_ref()
+        .is_some_and(|existing| existing.messages > 0);
     for misfit in misfits {
-        plan.add_harm(Some(misfit.text));
+        if misfit.is_certain
+            && misfit.has_staying_upstream
+            && has_messages
+            && plan.action == Action::Replace
+        {
+            plan.findings.add(topics::UNFITTING_COPY, misfit.text);
+        } else {
+            plan.add_harm(Some(misfit.text));
+        }
     }
 }
 
@@ -160,9 +177,11 @@ async fn compare(
         if let UpstreamState::Staying(one) = &upstream.state {
             consumers = one.list_consumers(budget).await;
         }
+        plan.guard_live_jobs(upstream);
+        plan.guard_silent_upstream(upstream);
         if let Some(info) = upstream.info() {
             plan.guard_waiting_jobs(info, consumers.as_ref());
-            plan.guard_taken_jobs(backup, (&upstream.key, info), position);
+            plan.guard_taken_jobs(backup, &upstream.key, info, position);
         }
         if position == 0 || !(is_mirror || kept.contains(&upstream.key)) {
             continue;
@@ -176,11 +195,15 @@ async fn compare(
         let verdict = upstream.judge(&copy, consumers.as_ref(), budget).await;
         if verdict == Verdict::Unknown(Doubt::AbsentUpstream) {
             // The upstream can be restored next.
-            plan.notes.push(upstream.describe(&verdict, plan, position));
+            plan.findings.add(
+                topics::RELATED_STREAM,
+                upstream.describe(&verdict, plan, position),
+            );
         } else if verdict != Verdict::Follows {
             misfits.push(Misfit {
                 text: upstream.describe(&verdict, plan, position),
                 is_certain: matches!(verdict, Verdict::Skips(_) | Verdict::Parted(_)),
+                has_staying_upstream: matches!(upstream.state, UpstreamState::Staying(_)),
             });
             continue;
         }

@@ -2,7 +2,6 @@
 //! planned without further requests.
 
 use std::collections::{BTreeMap, HashMap};
-use std::path::Path;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
@@ -18,22 +17,10 @@ use crate::jetstream::{
     StreamInfo, StreamListing,
 };
 use crate::links::RunningCopy;
-use lifeboat_archive::model::{Origin, SubjectPattern, upstream_configs};
+use lifeboat_archive::internal::model::{Origin, SubjectPattern, upstream_configs};
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
-
-/// Backs a stream up to a directory, and returns what that lacks.
-type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Result<Vec<String>>>;
-
-/// How replacements keep the existing streams.
-#[derive(Debug, Clone)]
-pub(crate) struct Keeping {
-    /// Backups use plans, so the caller passes this in.
-    pub(crate) back_up: BackUp,
-    /// The one consumer that a replacement takes from its backup, in place of the messages.
-    pub(crate) only_consumer: Option<String>,
-}
 
 /// The state of an account before a restore.
 #[derive(Debug)]
@@ -42,8 +29,6 @@ pub struct TargetAccount {
     pub(crate) streams: StreamListing,
     pub(crate) totals: AccountTotals,
     pub(super) origin: Origin,
-    /// Set if replacements keep what its streams have.
-    pub(crate) keeping: Option<Keeping>,
     loading: AccountLoading,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
@@ -59,11 +44,7 @@ impl TargetAccount {
     ///
     /// # Errors
     /// [`BackupError::Request`] when the server does not respond.
-    pub async fn fetch(connection: &Connection) -> Result<Self> {
-        Self::fetch_boxed(connection).await
-    }
-
-    fn fetch_boxed(connection: &Connection) -> BoxFuture<'_, Result<Self>> {
+    pub fn fetch(connection: &Connection) -> BoxFuture<'_, Result<Self>> {
         Box::pin(async move {
             let loading = connection.load_account().await;
             let loading = loading.map_err(BackupError::request(
@@ -88,7 +69,6 @@ impl TargetAccount {
             connection: connection.clone(),
             streams,
             totals,
-            keeping: None,
             loading,
             placements: Mutex::default(),
             confirmed_room: Mutex::default(),

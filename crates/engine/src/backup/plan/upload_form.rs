@@ -5,8 +5,8 @@
 //! 12 of 20 MiB and holds 10 needs 22 MiB. Without `max_bytes` it needs 10, and can get its limit afterwards. For a
 //! message archive, the server counts only the larger of the two sizes.
 
-use lifeboat_archive::Consumer;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::config::StreamConfig;
 use serde_json::{Map, Value};
 
 use crate::backup::stream_backup::StreamBackup;

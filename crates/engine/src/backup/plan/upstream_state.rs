@@ -11,11 +11,11 @@ use crate::links::{
     StayingUpstream, Verdict, describe_copy_doubt, describe_lagging_consumer, recreation_warning,
     restart_source,
 };
-use lifeboat_archive::model::continuity::{CopyDoubt, LastCopied};
+use lifeboat_archive::internal::model::continuity::{CopyDoubt, LastCopied};
 
 /// An upstream of a restored stream.
 pub(super) struct Upstream<'a> {
-    label: String,
+    pub(super) label: String,
     pub(super) key: String,
     pub(super) state: UpstreamState<'a>,
 }

@@ -4,8 +4,9 @@ use super::events::{Arrival, Timeline};
 use super::publication::{Choice, Publication, Role};
 use super::situation::Situation;
 use crate::backup::undo::{Carry, CounterLedger};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::effects::{Amount, CounterLoss};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::effects::{Amount, CounterLoss};
+use lifeboat_archive::internal::model::finding::topics;
 
 pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     let mut choice = Choice::new(situation);
@@ -36,8 +37,14 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     });
     choice.publications = repairs.carries.iter().map(increment_of).collect();
     choice.summary.present = repairs.whole;
-    choice.summary.notes.extend(repairs.describe_carries());
-    choice.summary.missing.extend(repairs.describe_unknown());
+    choice
+        .summary
+        .findings
+        .add_all(topics::REPAIR_NOTE, repairs.describe_carries());
+    choice
+        .summary
+        .findings
+        .add_all(topics::UNKNOWN_VALUE, repairs.describe_unknown());
     choice
 }
 

@@ -1,8 +1,8 @@
 //! What a plan needs to know of a saved or a live message.
 
 use crate::backup::undo::{CounterMessage, MessageId};
-use lifeboat_archive::Message;
-use lifeboat_archive::model::effects::{Envelope, Meaning, ObjectMeta, is_deletion};
+use lifeboat_archive::internal::Message;
+use lifeboat_archive::internal::model::effects::{Envelope, Meaning, ObjectMeta, is_deletion};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {

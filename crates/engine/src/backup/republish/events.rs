@@ -5,9 +5,9 @@ use std::collections::{HashMap, HashSet};
 use super::entry::{Entry, Place};
 use super::publication::{Choice, Publication, Role};
 use super::situation::Situation;
-use crate::backup::undo::{MessageId, Replay};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::effects::{Meaning, StreamModel};
+use crate::backup::undo::MessageId;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::effects::{Meaning, Replay, StreamModel};
 
 /// Recognizes the saved messages that the stream has.
 pub(super) struct Recognizer {

@@ -34,9 +34,10 @@ use super::save::backup_stream::back_up_replaced;
 use super::stream_backup::StreamBackup;
 use super::undo::refusal;
 use crate::jetstream::Connection;
-use lifeboat_archive::model::effects::Meaning;
-use lifeboat_archive::offline::mark_replaced;
-use lifeboat_archive::time_text;
+use lifeboat_archive::internal::model::effects::Meaning;
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::offline::mark_replaced;
+use lifeboat_archive::internal::time_text;
 
 pub use options::{BucketKind, RepublishOptions, Undo};
 pub use summary::{RepublishSummary, ValueCounts};
@@ -62,12 +63,15 @@ pub fn republish<'a>(
             Meaning::Objects => objects::choose(&situation),
         };
         plan::check(&situation, &mut choice)?;
-        choice.summary.missing.extend_from_slice(&backup.missing);
+        choice
+            .summary
+            .findings
+            .add_all(topics::INCOMPLETE_BACKUP, &backup.missing);
         if choice.publications.is_empty() {
             return Ok(choice.summary);
         }
         if options.undo.is_some() && backup.end_time_ns().is_some() {
-            choice.summary.notes.push(format!(
+            choice.summary.findings.add(topics::REPAIR_NOTE, format!(
                 "the backup is of {}; a value that was written later is known only if the history of the bucket still has it",
                 time_text(backup.end_time_ns())
             ));

@@ -11,6 +11,7 @@ use super::situation::{Situation, Versions};
 use super::summary::ValueCounts;
 use super::values::{Decision, decide_undo, describe_unmatched};
 use crate::backup::undo::marked;
+use lifeboat_archive::internal::model::finding::topics;
 
 /// The length of the IDs that clients give to objects.
 const ID_LENGTH: usize = 22;
@@ -28,9 +29,10 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
                 .filter(|chunks| !shared_chunks.contains(chunks));
             let Some(upload) = upload_of(situation, object, replaced_chunks) else {
                 let name = object.object.as_ref().map_or("", |meta| &meta.name);
-                choice.summary.missing.push(format!(
-                    "the backup lacks chunks of object {name:?}; choose another backup"
-                ));
+                choice.summary.findings.add(
+                    topics::INCOMPLETE_BACKUP,
+                    format!("the backup lacks chunks of object {name:?}; choose another backup"),
+                );
                 continue;
             };
             choice.publications.extend(upload);
@@ -42,8 +44,8 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     if let Some(undo) = &situation.options.undo {
         choice
             .summary
-            .missing
-            .extend(describe_unmatched(situation, undo));
+            .findings
+            .add_all(topics::UNKNOWN_VALUE, describe_unmatched(situation, undo));
     }
     choice
 }

@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::internal::offline::MessageFilter;
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct RepublishOptions {
@@ -20,7 +19,6 @@ pub struct RepublishOptions {
     pub keep_old: Option<PathBuf>,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BucketKind {
     Keys,
@@ -28,7 +26,6 @@ pub enum BucketKind {
 }
 
 /// Undoes what has happened to keys or objects.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Undo {
     pub kind: BucketKind,

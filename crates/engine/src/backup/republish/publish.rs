@@ -15,7 +15,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::{Acknowledgement, Connection, RequestError, Route};
-use lifeboat_archive::{Sequences, VisitStop};
+use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_archive::internal::{Sequences, VisitStop};
 
 /// The number of messages that are read in advance.
 const MESSAGES_AHEAD: usize = 16;
@@ -246,7 +247,7 @@ impl<'a> Publisher<'a> {
             let lack = format!(
                 "the chunks on {chunks} belong to no object, and could not be purged ({error})"
             );
-            summary.missing.push(lack);
+            summary.findings.add(topics::ORPHANED_CHUNKS, lack);
         }
     }
 }

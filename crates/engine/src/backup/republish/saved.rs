@@ -7,9 +7,9 @@ use super::options::{BucketKind, RepublishOptions, Undo};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::model::SubjectPattern;
-use lifeboat_archive::model::effects::{Meaning, ObjectPart};
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::internal::model::SubjectPattern;
+use lifeboat_archive::internal::model::effects::{Meaning, ObjectPart};
+use lifeboat_archive::internal::offline::MessageFilter;
 
 /// One of the names that the user has given.
 #[derive(Debug, Clone)]

@@ -11,9 +11,9 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::{is_new_stream, model_of};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use lifeboat_archive::Expiry;
-use lifeboat_archive::model::effects::{Meaning, StreamModel};
-use lifeboat_archive::model::{SubjectPattern, filter_patterns};
+use lifeboat_archive::internal::Expiry;
+use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
+use lifeboat_archive::internal::model::{SubjectPattern, filter_patterns};
 
 pub(super) struct Situation<'a> {
     pub(super) options: &'a RepublishOptions,

@@ -7,9 +7,9 @@ use futures_util::StreamExt as _;
 
 use super::entry::{Entry, Place};
 use crate::jetstream::{Connection, Result, StreamInfo, read_messages};
-use lifeboat_archive::model::effects::Meaning;
-use lifeboat_archive::model::{StoredMessage, SubjectPattern};
-use lifeboat_archive::{Message, Sequences};
+use lifeboat_archive::internal::model::effects::Meaning;
+use lifeboat_archive::internal::model::{StoredMessage, SubjectPattern};
+use lifeboat_archive::internal::{Message, Sequences};
 
 /// A selection of few subjects with few messages is read by subject, so that one key of a large bucket costs few requests.
 const MAX_SUBJECTS: usize = 16;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-#[doc(hidden)]
+use lifeboat_archive::internal::model::finding::Findings;
+
 #[derive(Debug, Clone, Default, Serialize)]
-#[non_exhaustive]
 pub struct RepublishSummary {
     pub stream: String,
     pub published: u64,
@@ -30,13 +30,12 @@ pub struct RepublishSummary {
     pub values: Option<ValueCounts>,
     /// Where the bucket was saved before values were overwritten.
     pub replaced_backup: Option<PathBuf>,
-    /// What else is not back, in sentences.
-    pub missing: Vec<String>,
-    pub notes: Vec<String>,
+    /// What the counts do not show.
+    #[serde(skip)]
+    pub findings: Findings,
 }
 
 /// The numbers of the selected keys or objects.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 #[non_exhaustive]
 pub struct ValueCounts {

@@ -6,6 +6,7 @@ use super::options::Undo;
 use super::publication::{Choice, Publication, Role};
 use super::situation::{Situation, Versions};
 use super::summary::ValueCounts;
+use lifeboat_archive::internal::model::finding::topics;
 
 /// What happens to a key or an object.
 #[derive(Debug, Clone, Copy)]
@@ -42,8 +43,8 @@ fn undo_keys(situation: &Situation<'_>, undo: &Undo, choice: &mut Choice) {
     choice.summary.values = Some(counts);
     choice
         .summary
-        .missing
-        .extend(describe_unmatched(situation, undo));
+        .findings
+        .add_all(topics::UNKNOWN_VALUE, describe_unmatched(situation, undo));
 }
 
 /// A key gets the saved values that are later than its current one.

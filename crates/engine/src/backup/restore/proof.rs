@@ -19,7 +19,7 @@ use crate::backup::plan::placement::Placement;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::{NO_TIER, placeholder_of};
 use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning};
-use lifeboat_archive::{StreamMeta, empty_tar};
+use lifeboat_archive::internal::{StreamMeta, empty_tar};
 
 /// How long the upload of the empty stream may take, and so may its deletion.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);

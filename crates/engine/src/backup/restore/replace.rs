@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
@@ -18,8 +19,10 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
-use lifeboat_archive::offline::REPLACED_INFIX;
-use lifeboat_archive::offline::{
+use crate::copies::UpstreamName;
+use crate::jetstream::{absolute, option_words};
+use lifeboat_archive::internal::offline::REPLACED_INFIX;
+use lifeboat_archive::internal::offline::{
     AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
 };
 
@@ -85,10 +88,15 @@ impl RestoreJob<'_> {
                 return Err(error);
             }
         };
-        let command = self.connection.restore_command(&directory);
+        let command = self.way_back_command(&directory);
         self.progress.note(&format!(
             "replacing {stream}; if this process is killed, restore the existing stream with {command}"
         ));
+        if let Err(error) = self.detach_queues(&guard).await {
+            guard.undo().await?;
+            fs::remove_dir_all(&directory).map_err(BackupError::io("removing", &directory))?;
+            return Err(error);
+        }
         let job = self.with_merged(merged.as_ref());
         match job.delete_and_upload(source, &guard).await {
             Ok(comparison) => Ok(Execution {
@@ -97,6 +105,37 @@ impl RestoreJob<'_> {
                 changed_plan: merged.as_ref().map(|merged| merged.plan.clone()),
             }),
             Err(failure) => Err(self.restore_old(directory, failure, &guard).await),
+        }
+    }
+
+    /// The way back meets the same copies and upstreams as the replacement, so it needs the same allowances.
+    fn way_back_command(&self, directory: &Path) -> String {
+        let mut words = vec![absolute(directory)];
+        for allowance in &self.options.allowances.0 {
+            words.extend(option_words("--allow", &allowance.to_string()));
+        }
+        self.connection
+            .command_line("restore stream --if-exists replace", &words)
+    }
+
+    /// A queue removes each job that a source has copied, also one that arrives between the last check and the deletion. So the
+    /// old stream loses these sources, and is then checked once more. A mirror can't get its upstream back, and keeps it.
+    async fn detach_queues(&self, guard: &SubjectGuard<'_>) -> Result<()> {
+        let reads_queue = |source: &Value| {
+            UpstreamName::of(source)
+                .is_some_and(|name| self.plan.queues.contains_key(&name.header_key()))
+        };
+        guard.withdraw_sources(reads_queue).await?;
+        match self.plan.find_jobs_taken_since(self.connection).await {
+            Some(obstacle) => Err(self.refuse_deletion(&obstacle)),
+            None => Ok(()),
+        }
+    }
+
+    fn refuse_deletion(&self, obstacle: &str) -> BackupError {
+        BackupError::NotRestorable {
+            stream: self.plan.stream.clone(),
+            reasons: format!("the existing stream is not replaced, because {obstacle}"),
         }
     }
 
@@ -164,10 +203,7 @@ impl RestoreJob<'_> {
             )),
         };
         match obstacle {
-            Some(obstacle) => Err(BackupError::NotRestorable {
-                stream: self.plan.stream.clone(),
-                reasons: format!("the existing stream is not replaced, because {obstacle}"),
-            }),
+            Some(obstacle) => Err(self.refuse_deletion(&obstacle)),
             None => Ok(()),
         }
     }
@@ -188,7 +224,7 @@ impl RestoreJob<'_> {
             // The lost update can still take effect, and clients would then publish to the new stream.
             _ if is_compared => format!(
                 "to get the old stream back instead, restore it with {}",
-                self.connection.restore_command(&directory)
+                self.way_back_command(&directory)
             ),
             Occupant::Old | Occupant::Partial | Occupant::Active | Occupant::Unknown => {
                 self.progress
@@ -268,7 +304,7 @@ impl RestoreJob<'_> {
             }
             Err(error) => format!(
                 "the old stream could not be restored either ({error}); restore it with {}",
-                self.connection.restore_command(directory)
+                self.way_back_command(directory)
             ),
         }
     }

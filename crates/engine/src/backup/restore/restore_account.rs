@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::future::Future;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -16,13 +17,14 @@ use super::slots::Slots;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
+use crate::backup::plan::account_plan::{AccountPlan, PlannedStream};
 use crate::backup::plan::placement::USAGE_REPORT_DELAY;
-use crate::backup::plan::plan_account::{AccountPlan, PlannedStream};
 use crate::backup::plan::upload_form::UploadOrder;
 use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::Stop;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
 
 /// The result of an account restore.
 #[derive(Debug, Default)]
@@ -33,17 +35,32 @@ pub struct AccountRestoreSummary {
     pub not_restorable: BTreeMap<String, BackupError>,
     /// Streams whose restore failed, by name.
     pub failed: BTreeMap<String, BackupError>,
-    /// Streams that the account had and the backup lacks, in sentences.
-    pub missing: Vec<String>,
+    /// The findings that belong to no restored stream, such as a stream that the backup lacks.
+    pub findings: Findings,
     /// How long the restore took.
     pub elapsed: Duration,
 }
 
 impl AccountRestoreSummary {
-    /// Records what a restored stream lacks.
-    pub(crate) fn add_missing(&mut self, stream: &str, description: String) {
+    /// Returns the findings of the account and of its restored streams.
+    pub fn all_findings(&self) -> Findings {
+        let mut findings = self.findings.clone();
+        for (name, stream) in &self.restored {
+            findings.extend(stream.findings.clone().about_stream(name));
+        }
+        findings
+    }
+
+    /// Returns the paths of the backups of the replaced streams, for a caller that moves them.
+    pub fn replaced_backups_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        let streams = self.restored.values_mut();
+        streams.filter_map(|stream| stream.replaced_backup.as_mut())
+    }
+
+    /// Records a limit that a restored stream lacks.
+    pub(crate) fn add_missing_limit(&mut self, stream: &str, description: String) {
         if let Some(restored) = self.restored.get_mut(stream) {
-            restored.missing.push(description);
+            restored.findings.add(topics::MISSING_LIMIT, description);
         }
     }
 }
@@ -52,7 +69,7 @@ impl AccountRestoreSummary {
 /// already restored are kept.
 ///
 /// # Errors
-/// [`BackupError::Interrupted`] if `stop` was ready. The errors of single streams are in the summary.
+/// [`BackupError::AccountNotRestorable`] if a harm is not allowed, and [`BackupError::Interrupted`] if `stop` was ready. The errors of single streams are in the summary.
 pub async fn restore_account(
     connection: &Connection,
     plan: AccountPlan,
@@ -60,6 +77,10 @@ pub async fn restore_account(
     progress: &dyn AccountProgress,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<AccountRestoreSummary> {
+    let harms = plan.refused_harms();
+    if !harms.is_empty() {
+        return Err(BackupError::AccountNotRestorable(harms.join("; ")));
+    }
     let reservations = Reservations::default();
     let target = RestoreTarget {
         connection,
@@ -69,7 +90,7 @@ pub async fn restore_account(
     let missing_limits = reservations.finish().boxed().await;
     let mut summary = restored?;
     for limit in missing_limits {
-        summary.add_missing(&limit.stream, limit.description);
+        summary.add_missing_limit(&limit.stream, limit.description);
     }
     Ok(summary)
 }
@@ -108,7 +129,7 @@ async fn execute(
 ) -> Result<AccountRestoreSummary> {
     let began = Instant::now();
     let mut summary = AccountRestoreSummary {
-        missing: plan.missing,
+        findings: plan.findings,
         ..AccountRestoreSummary::default()
     };
     progress.begin(plan.groups.iter().map(Vec::len).sum());

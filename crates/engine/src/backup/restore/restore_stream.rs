@@ -24,6 +24,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
+use lifeboat_archive::internal::model::finding::topics;
 
 /// Restores the stream of a backup.
 ///
@@ -78,7 +79,9 @@ pub async fn restore_as_planned(
     let missing_limits = reservations.finish().boxed().await;
     let mut summary = restored?;
     let descriptions = missing_limits.into_iter().map(|limit| limit.description);
-    summary.missing.extend(descriptions);
+    summary
+        .findings
+        .add_all(topics::MISSING_LIMIT, descriptions);
     Ok(summary)
 }
 
@@ -108,8 +111,7 @@ pub(super) fn restore_into<'a>(
             last_sequence: plan.last_sequence,
             consumers: plan.durable_consumers().count(),
             sealed: backup.sealed,
-            missing: plan.missing.clone(),
-            notes: plan.notes.clone(),
+            findings: plan.findings.clone(),
             ..RestoreSummary::default()
         };
         if summary.skipped {
@@ -140,34 +142,22 @@ pub(super) fn restore_into<'a>(
             reservations: target.reservations,
             unchecked: &std::sync::OnceLock::new(),
             gap: &std::sync::OnceLock::new(),
+            waiting_sources: &std::sync::OnceLock::new(),
         };
         let result = execute(&job).await;
         turn.end().await;
         lock.release().await;
-        let Execution {
-            comparison,
-            replaced_backup,
-            changed_plan,
-        } = result?;
-        summary.replaced_backup = replaced_backup;
-        if let Some(plan) = changed_plan {
-            summary.messages = plan.messages;
-            summary.last_sequence = plan.last_sequence;
-            summary.consumers = plan.durable_consumers().count();
-            summary.notes = plan.notes;
-            summary.missing = plan.missing;
-        }
-        summary.notes.extend(comparison.missing_messages.notes());
-        summary.notes.extend(job.unchecked.get().cloned());
-        summary.missing.extend(job.gap.get().cloned());
-        summary.replicas = comparison.replicas;
-        summary.missing_messages = comparison.missing_messages;
-        (summary.missing).extend_from_slice(&comparison.misplaced_consumers);
-        summary.misplaced_consumers = comparison.misplaced_consumers;
-        summary.missing.extend(comparison.missing_limit);
+        add_execution(&mut summary, result?, &job);
         summary.elapsed = began.elapsed();
         Ok(summary)
     })
+}
+
+fn describe_temporary_start(source: &str) -> String {
+    format!(
+        "source {source} has not connected, so it keeps its position as opt_start_seq, and can return there later; remove that \
+         setting when it has connected"
+    )
 }
 
 /// Executes a plan while the name is locked.
@@ -238,4 +228,43 @@ async fn delete_leftover(connection: &Connection, stream: &str) -> Result<()> {
         return Err(BackupError::StreamExists(stream));
     }
     delete_stream(connection, stream, DELETE_TIMEOUT).await
+}
+
+/// Adds what a restore has done and found to the summary of its plan.
+fn add_execution(summary: &mut RestoreSummary, execution: Execution, job: &RestoreJob<'_>) {
+    let Execution {
+        comparison,
+        replaced_backup,
+        changed_plan,
+    } = execution;
+    summary.replaced_backup = replaced_backup;
+    if let Some(plan) = changed_plan {
+        summary.messages = plan.messages;
+        summary.last_sequence = plan.last_sequence;
+        summary.consumers = plan.durable_consumers().count();
+        summary.findings = plan.findings;
+    }
+    summary
+        .findings
+        .add_all(topics::RETENTION, comparison.missing_messages.notes());
+    summary
+        .findings
+        .add_all(topics::TARGET_BEHAVIOUR, job.unchecked.get().cloned());
+    summary
+        .findings
+        .add_all(topics::BROKEN_COPY, job.gap.get().cloned());
+    let waiting_sources = job.waiting_sources.get().into_iter().flatten();
+    summary.findings.add_all(
+        topics::TEMPORARY_START,
+        waiting_sources.map(|source| describe_temporary_start(source)),
+    );
+    summary.replicas = comparison.replicas;
+    summary.missing_messages = comparison.missing_messages;
+    summary
+        .findings
+        .add_all(topics::CHANGED_CONSUMER, &comparison.misplaced_consumers);
+    summary.misplaced_consumers = comparison.misplaced_consumers;
+    summary
+        .findings
+        .add_all(topics::MISSING_LIMIT, comparison.missing_limit);
 }

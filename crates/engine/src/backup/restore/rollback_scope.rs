@@ -69,6 +69,7 @@ pub(super) fn rollback_scope(error: &BackupError, stage: Stage) -> RollbackScope
                 // The server may have started the restore, but the name may also belong to another client.
                 RequestError::Rejected { .. }
                 | RequestError::Unreachable { .. }
+                | RequestError::InvalidSettings { .. }
                 | RequestError::RepliesDenied { .. }
                 | RequestError::TimedOut { .. }
                 | RequestError::Disconnected { .. }

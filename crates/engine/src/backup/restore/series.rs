@@ -17,14 +17,12 @@ use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
 
 /// The restores of several streams on the same servers.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct RestoreSeries {
     reservations: Reservations,
 }
 
 /// One stream of a series.
-#[doc(hidden)]
 pub struct SeriesMember<'a> {
     connection: &'a Connection,
     reservations: Reservations,

@@ -15,15 +15,14 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value, json};
 use tokio::sync::Mutex;
 
-use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::upload_form::{SizeLimit, lift_size_limit};
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
 use crate::jetstream::Connection;
-use lifeboat_archive::model::config::sources_mut;
-use lifeboat_archive::offline::SourcePositions;
+use lifeboat_archive::internal::model::config::sources_mut;
+use lifeboat_archive::internal::offline::SourcePositions;
 
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long sources may take to connect to their upstreams.
@@ -127,22 +126,14 @@ pub(super) enum Marker {
 }
 
 /// Sets the planned configuration of a compared stream, except for its size limit. Changes that another client has made
-/// since then are kept.
+/// since then are kept. Returns the upstreams of the sources that keep their temporary start.
 pub(super) async fn activate(
     connection: &Connection,
     plan: &RestorePlan,
     marker: Marker,
-    progress: &dyn Progress,
-) -> Result<()> {
+) -> Result<Vec<String>> {
     let stream = &plan.stream;
     let waiting = wait_for_sources(connection, plan).await;
-    for key in &waiting {
-        let source = key.split([' ', ':']).next().unwrap_or_default();
-        progress.note(&format!(
-            "{stream}: source {source} has not connected, so it keeps its position as opt_start_seq; remove that \
-             when it has connected"
-        ));
-    }
     until(ACTIVATE_TIMEOUT, || async {
         let mut config = match connection.stream_info(stream).await {
             Ok(info) if !has_marker(&info.config) => return Probe::Ready(()),
@@ -183,5 +174,9 @@ pub(super) async fn activate(
         stream: stream.to_owned(),
         key: restore_marker::KEY,
         reason: timed_out.last_seen,
-    })
+    })?;
+    let upstreams = waiting
+        .iter()
+        .filter_map(|key| key.split([' ', ':']).next());
+    Ok(upstreams.map(str::to_owned).collect())
 }

@@ -13,8 +13,8 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::upload_form::ArchiveChoice;
 use crate::backup::restore_job::RestoreJob;
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::offline::{RewriteOptions, RewriteSource};
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::offline::{RewriteOptions, RewriteSource};
 
 /// Number of chunks that are prepared in advance.
 const CHUNKS_AHEAD: usize = 8;

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use super::staged_config::{Marker, activate};
 use crate::backup::compare::compare_replicas::{Comparison, Publishers};
-use crate::backup::error::{BackupError, Result};
+use crate::backup::error::Result;
 use crate::backup::plan::restore_plan::Action;
 use crate::backup::plan::upload_form::SizeLimit;
 use crate::backup::reservations::Reservation;
@@ -46,10 +46,6 @@ impl RestoreJob<'_> {
         }
         let compared = misplaced.and_then(|misplaced_consumers| {
             let comparison = comparison?;
-            if let Some(omissions) = waivers.describe() {
-                let reasons = [vec![omissions], misplaced_consumers].concat().join("; ");
-                return Err(BackupError::comparison_incomplete(stream, &reasons));
-            }
             Ok(Comparison {
                 misplaced_consumers,
                 missing_limit,
@@ -62,6 +58,14 @@ impl RestoreJob<'_> {
         })
     }
 
+    async fn activate(&self, marker: Marker) -> Result<()> {
+        let waiting = activate(self.connection, self.plan, marker).await?;
+        if !waiting.is_empty() {
+            self.waiting_sources.get_or_init(|| waiting);
+        }
+        Ok(())
+    }
+
     /// Activates a new stream. A lifted size limit stays lifted, because later streams can need the room.
     async fn activate_new(&self) -> Result<()> {
         let is_lifted = self.plan.upload.form.limit == SizeLimit::Lifted;
@@ -70,7 +74,7 @@ impl RestoreJob<'_> {
         } else {
             Marker::Remove
         };
-        activate(self.connection, self.plan, marker, self.progress).await?;
+        self.activate(marker).await?;
         match Reservation::of(self.connection, self.plan) {
             Some(reservation) if is_lifted => self.reservations.add_lifted(reservation).await,
             Some(reservation) => self.reservations.add_finished(reservation).await,
@@ -92,7 +96,7 @@ impl RestoreJob<'_> {
             let stream = &self.plan.stream;
             self.progress.note(&format!("{stream}: {description}"));
         }
-        activate(self.connection, self.plan, Marker::Remove, self.progress).await?;
+        self.activate(Marker::Remove).await?;
         Ok(missing_limit)
     }
 }

@@ -13,13 +13,13 @@ use super::upload_source::UploadSource;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{IfExists, RestoreOptions};
 use crate::backup::overrides::Overrides;
-use crate::backup::plan::plan_stream::plan_restore_into;
+use crate::backup::plan::plan_stream::plan_stream;
 use crate::backup::plan::restore_plan::{Action, RestorePlan};
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
-use lifeboat_archive::model::config::StreamConfig;
+use lifeboat_archive::internal::model::config::StreamConfig;
 
 /// How often the unchanged stream is sent, because a rejection can be temporary.
 const UNCHANGED_ATTEMPTS: u32 = 2;
@@ -185,7 +185,7 @@ impl RestoreJob<'_> {
             if_exists: IfExists::Fail,
             tuning: self.options.tuning,
             every_replica: self.options.every_replica,
-            keep_old: None,
+            ..RestoreOptions::default()
         };
         let plan = self.plan_form(backup, form, &options).await?;
         let job = RestoreJob {
@@ -214,7 +214,7 @@ impl RestoreJob<'_> {
         options: &RestoreOptions,
     ) -> Result<RestorePlan> {
         let target = TargetAccount::fetch_again(self.connection).await?;
-        let mut plan = plan_restore_into(&target, backup, options).await?;
+        let mut plan = plan_stream(&target, backup, options).await?;
         if plan.action != Action::Create {
             return Err(BackupError::StreamExists(plan.stream));
         }

@@ -17,9 +17,11 @@ use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::jetstream::Connection;
-use lifeboat_archive::compat::remarks::{COUNTS_DIFFER, NOT_LISTED, is_about_listing};
-use lifeboat_archive::model::Identity;
-use lifeboat_archive::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
+use lifeboat_archive::internal::compat::remarks::{
+    COUNTS_DIFFER, MAY_BE_CUT_OFF, NOT_LISTED, is_about_listing,
+};
+use lifeboat_archive::internal::model::Identity;
+use lifeboat_archive::internal::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
 
 /// Backs up an account to a directory.
 ///
@@ -41,7 +43,6 @@ pub async fn back_up_account(
 }
 
 /// An account to back up.
-#[doc(hidden)]
 pub struct AccountJob<'a> {
     pub(super) connection: Connection,
     pub(super) directory: &'a Path,
@@ -128,8 +129,8 @@ impl<'a> Start<'a> {
         check_same_account(&job.connection, &staging.path, &selection).await?;
         job.progress.begin(selection.selected.len());
         let record = begin_record(&staging, &selection, &options)?;
-        let records = (&record, staging.earlier.as_ref());
-        let first_run = FirstRun::begin(&staging.path, records, &mut selection)?;
+        let earlier = staging.earlier.as_ref();
+        let first_run = FirstRun::begin(&staging.path, &record, earlier, &mut selection)?;
         Ok(Self {
             job,
             began,
@@ -268,6 +269,10 @@ pub(super) async fn complete_record(
     if selection.may_lack_names {
         record.unexplained.push(format!(
             "{NOT_LISTED} whether the account has further streams"
+        ));
+    } else if selection.may_be_cut_off() && !options.names.has_only_names() {
+        record.unexplained.push(format!(
+            "{MAY_BE_CUT_OFF}, so the account can have further streams; repeat the backup"
         ));
     }
     let is_listed = overview.is_some();

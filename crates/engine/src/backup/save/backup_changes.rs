@@ -28,8 +28,8 @@ use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{Unreplaced, sight_stream};
 use crate::jetstream::Connection;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::{
     AccountRecord, BackupFiles, StreamRecord, replace_messages, sha256,
 };
 
@@ -44,7 +44,6 @@ const STALE_STREAM: &str =
 
 /// What has changed in an account.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Changes {
     /// The streams of the account and their outcomes. Unchanged streams count as saved.
     pub record: AccountRecord,
@@ -54,7 +53,6 @@ pub struct Changes {
 
 /// What has changed in a stream.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct StreamChange {
     /// An ordinary backup with the configuration, the consumers and the added messages.
     pub directory: PathBuf,
@@ -79,39 +77,22 @@ pub struct StreamChange {
 ///
 /// # Errors
 /// If the streams cannot be listed, or all of them fail.
-pub async fn back_up_changes(
-    connection: &Connection,
-    (directory, baselines): (&Path, &BTreeMap<String, Baseline>),
-    options: &AccountOptions,
-    progress: &dyn AccountProgress,
-) -> Result<Changes> {
-    back_up_changes_within(
-        connection,
-        (directory, baselines),
-        (options, None),
-        progress,
-    )
-    .await
-}
-
-/// Like [`back_up_changes`]. The streams that exceed the limits count as failed.
-#[doc(hidden)]
-pub fn back_up_changes_within<'a>(
+pub fn back_up_changes<'a>(
     connection: &'a Connection,
-    (directory, baselines): (&'a Path, &'a BTreeMap<String, Baseline>),
-    (options, limits): (&'a AccountOptions, Option<&'a RoundLimits>),
+    directory: &'a Path,
+    baselines: &'a BTreeMap<String, Baseline>,
+    options: &'a AccountOptions,
     progress: &'a dyn AccountProgress,
 ) -> BoxFuture<'a, Result<Changes>> {
     Box::pin(async move {
         let job = AccountJob::new(connection, directory, options, progress);
-        back_up_changes_together(&[(job, baselines)], limits)
+        back_up_changes_together(&[(job, baselines)], None)
             .await?
             .remove(0)
     })
 }
 
 /// Backs up the changes of accounts under one contract. Returns a result for each job.
-#[doc(hidden)]
 pub fn back_up_changes_together<'a>(
     jobs: &'a [(AccountJob<'a>, &'a BTreeMap<String, Baseline>)],
     limits: Option<&'a RoundLimits>,
@@ -211,7 +192,7 @@ impl<'a> Start<'a> {
         let changes = saved.map(|(capture, name, saved)| {
             let (previous, comparing) = (baselines.get(&name), &comparing);
             async move {
-                let change = find_change(connection, (saved, capture), previous, comparing);
+                let change = find_change(connection, saved, capture, previous, comparing);
                 Ok::<_, BackupError>((name, change.await?))
             }
         });
@@ -253,7 +234,8 @@ fn keep_young_streams(record: &mut AccountRecord, baselines: &BTreeMap<String, B
 /// needs a permit: a leader that has just died must not hold up the other streams.
 async fn find_change(
     connection: &Connection,
-    (saved, capture): (BackupSummary, Capture),
+    saved: BackupSummary,
+    capture: Capture,
     previous: Option<&Baseline>,
     comparing: &Semaphore,
 ) -> Result<StreamChange> {
@@ -313,7 +295,8 @@ fn compare(
             let messages = backup.require_archive()?;
             replace_messages(
                 &backup,
-                (messages, &added),
+                messages,
+                &added,
                 OffsetDateTime::now_utc(),
                 &target,
             )?;

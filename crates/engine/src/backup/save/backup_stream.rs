@@ -14,22 +14,22 @@ use super::commit::{Effort, PendingBackup};
 use super::message_export::export_messages;
 use super::preflight::{ConsumerGaps, SourceState, check_completeness, find_consumer_gaps};
 use super::receive::{ReceivedArchive, receive};
-use super::repair::{Remarks, repair, repair_consumers};
+use super::repair::{Remarks, describe_unread_jobs, repair, repair_consumers};
 use super::retry::RetryState;
 use super::seal::seal;
 use super::source_positions::fetch_source_positions;
 use crate::backup::Progress;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result, check_name};
-use crate::backup::options::BackupOptions;
+use crate::backup::options::{BackupOptions, KeepNewer};
 use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::sizes::learn_from_archive;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{Manifest, Staging};
-use lifeboat_archive::{Archive, ArchiveError};
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{Manifest, Staging};
+use lifeboat_archive::internal::{Archive, ArchiveError};
 
 /// Backs up a stream to a new directory.
 ///
@@ -40,17 +40,7 @@ use lifeboat_archive::{Archive, ArchiveError};
 ///
 /// # Errors
 /// [`BackupError::TargetExists`] before the first request. After any error, no files are left.
-pub async fn back_up_stream(
-    connection: &Connection,
-    stream: &str,
-    target: &Path,
-    options: BackupOptions,
-    progress: Arc<dyn Progress>,
-) -> Result<BackupSummary> {
-    back_up_stream_boxed(connection, stream, target, options, progress).await
-}
-
-fn back_up_stream_boxed<'a>(
+pub fn back_up_stream<'a>(
     connection: &'a Connection,
     stream: &'a str,
     target: &'a Path,
@@ -59,7 +49,7 @@ fn back_up_stream_boxed<'a>(
 ) -> BoxFuture<'a, Result<BackupSummary>> {
     Box::pin(async move {
         let connection = &connection.for_backup();
-        let pending = prepare_backup(connection, (stream, &[]), target, options, progress).await?;
+        let pending = prepare_backup(connection, stream, &[], target, options, progress).await?;
         // Without another await after the rename, a caller that cancels it finds no backup.
         pending.rename().await?.conclude(target)
     })
@@ -74,7 +64,7 @@ pub(crate) fn back_up_replaced<'a>(
     Box::pin(async move {
         let (connection, options) = (&connection.for_backup(), BackupOptions::default());
         let pending =
-            prepare_backup(connection, (stream, &[]), target, options, Arc::new(())).await?;
+            prepare_backup(connection, stream, &[], target, options, Arc::new(())).await?;
 
         // An unfinished restore is saved as it is, and a replacement is one way to finish it.
         let harmless = usize::from(pending.is_unfinished_restore);
@@ -87,6 +77,15 @@ pub(crate) fn back_up_replaced<'a>(
     })
 }
 
+impl Default for KeepNewer {
+    fn default() -> Self {
+        Self {
+            back_up: back_up_replaced,
+            only_consumer: None,
+        }
+    }
+}
+
 /// Saves a stream to a scratch directory, and opens that without reading it again.
 pub(crate) fn take_snapshot<'a>(
     connection: &'a Connection,
@@ -96,7 +95,7 @@ pub(crate) fn take_snapshot<'a>(
     Box::pin(async move {
         let (connection, options) = (&connection.for_backup(), BackupOptions::default());
         let pending =
-            prepare_backup(connection, (stream, &[]), target, options, Arc::new(())).await?;
+            prepare_backup(connection, stream, &[], target, options, Arc::new(())).await?;
         StreamBackup::with_scan(target, pending.rename().await?.into_scan())
     })
 }
@@ -105,7 +104,8 @@ pub(crate) fn take_snapshot<'a>(
 /// advanced since.
 pub(super) async fn prepare_backup(
     connection: &Connection,
-    (stream, earlier): (&str, &[ConsumerInfo]),
+    stream: &str,
+    earlier: &[ConsumerInfo],
     target: &Path,
     options: BackupOptions,
     progress: Arc<dyn Progress>,
@@ -117,15 +117,7 @@ pub(super) async fn prepare_backup(
     loop {
         retry.attempts += 1;
         let staging = Staging::create(target)?.with_deferred_syncs();
-        match attempt(
-            connection,
-            (stream, earlier),
-            staging,
-            &mut retry,
-            &progress,
-        )
-        .await
-        {
+        match attempt(connection, stream, earlier, staging, &mut retry, &progress).await {
             Ok(None) => {}
             Ok(Some(pending)) => {
                 let attempts = retry.attempts;
@@ -151,7 +143,8 @@ pub(super) async fn prepare_backup(
 /// Makes one attempt. Returns nothing if it has to be repeated at once.
 async fn attempt(
     connection: &Connection,
-    (stream, earlier): (&str, &[ConsumerInfo]),
+    stream: &str,
+    earlier: &[ConsumerInfo],
     staging: Staging,
     retry: &mut RetryState,
     progress: &Arc<dyn Progress>,
@@ -187,12 +180,21 @@ async fn attempt(
     {
         return Ok(None);
     }
-    let archive = (Archive::open(&received.path)?, &received.scan);
-    learn_from_archive(connection, &before.info, archive).await?;
+    let archive = Archive::open(&received.path)?;
+    learn_from_archive(connection, &before.info, archive, &received.scan).await?;
     let removed_meanwhile = check_completeness(connection, stream, &received).await?;
     drop(link);
-    let snapshot = (&mut received, removed_meanwhile);
-    let mut remarks = repair(connection, &before, snapshot, staging.path()).await?;
+    let mut remarks = repair(
+        connection,
+        &before,
+        &mut received,
+        removed_meanwhile,
+        staging.path(),
+    )
+    .await?;
+    if remarks.has_unread_jobs && !retry.options.accepts_jobs_in_transit {
+        remarks.missing.push(describe_unread_jobs("this queue"));
+    }
     if before.is_edited(connection).await {
         if retry.repeats_after_edit() {
             return Ok(None);
@@ -201,9 +203,16 @@ async fn attempt(
             "it was edited during each attempt, so its messages may not fit the saved configuration",
         ));
     }
-    let snapshot = (received, removed_meanwhile, remarks);
     let has_consumers = !retry.options.snapshot.no_consumers;
-    let finished = finish(connection, &mut before, snapshot, has_consumers, staging);
+    let finished = finish(
+        connection,
+        &mut before,
+        received,
+        removed_meanwhile,
+        remarks,
+        has_consumers,
+        staging,
+    );
     finished.await.map(Some)
 }
 
@@ -211,7 +220,9 @@ async fn attempt(
 pub(super) async fn finish(
     connection: &Connection,
     before: &mut SourceState,
-    (mut received, removed_meanwhile, mut remarks): (ReceivedArchive, u64, Remarks),
+    mut received: ReceivedArchive,
+    removed_meanwhile: u64,
+    mut remarks: Remarks,
     has_consumers: bool,
     staging: Staging,
 ) -> Result<PendingBackup> {
@@ -228,8 +239,14 @@ pub(super) async fn finish(
     let gaps = if !has_consumers {
         ConsumerGaps::default()
     } else {
-        let saved = (&mut *before, &mut received);
-        repair_consumers(connection, saved, staging.path(), &mut remarks).await?;
+        repair_consumers(
+            connection,
+            before,
+            &mut received,
+            staging.path(),
+            &mut remarks,
+        )
+        .await?;
         let mut names = before.consumer_names();
         if !names.is_empty() {
             let current = connection.reach_consumer_names(stream).await;
@@ -245,7 +262,7 @@ pub(super) async fn finish(
         find_consumer_gaps(before, &names, &received.scan)
     };
 
-    let manifest = Manifest {
+    let mut manifest = Manifest {
         stream: stream.to_owned(),
         missing: remarks.missing,
         missing_consumers: gaps.missing,
@@ -255,17 +272,13 @@ pub(super) async fn finish(
         method: received.method,
         server: before.server.clone(),
         taken_at: now(),
+        start_sequence: Some(before.info.state.last_seq),
+        origin: before.origin.clone(),
         ..Manifest::default()
     };
-    let notes = [manifest.describe(), remarks.notes].concat();
-    let (origin, start) = (before.origin.clone(), before.info.state.last_seq);
+    manifest.notes = Some([manifest.describe(), remarks.notes].concat());
     let sealing = run_blocking(move || {
-        seal(
-            &staging,
-            &received,
-            (&gaps.saved, Some(start)),
-            (manifest, &origin, notes),
-        )?;
+        seal(&staging, &received, &gaps.saved, manifest)?;
         let mut pending = PendingBackup::new(staging, received.scan);
         pending.is_unfinished_restore = is_unfinished_restore;
         Ok(pending)

@@ -9,8 +9,8 @@ use super::seal::summarize;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::summary::BackupSummary;
-use lifeboat_archive::Scan;
-use lifeboat_archive::offline::{RenamedStaging, Staging};
+use lifeboat_archive::internal::Scan;
+use lifeboat_archive::internal::offline::{RenamedStaging, Staging};
 
 /// What it has taken to save a stream.
 #[derive(Clone, Copy)]

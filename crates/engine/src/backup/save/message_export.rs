@@ -15,9 +15,9 @@ use crate::backup::Progress;
 use crate::backup::blocking::{join, run_blocking};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, read_messages};
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::offline::{BackupMethod, DigestWriter, SaveReason, Staging};
-use lifeboat_archive::{
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::offline::{BackupMethod, DigestWriter, SaveReason, Staging};
+use lifeboat_archive::internal::{
     Archive, ArchiveError, Consumer, Level, MessageArchiveWriter, Sequences, StreamState,
 };
 
@@ -51,7 +51,9 @@ pub(super) async fn export_messages(
     } else {
         Vec::new()
     };
-    let path = staging.path().join(lifeboat_archive::RECEIVED_FILE);
+    let path = staging
+        .path()
+        .join(lifeboat_archive::internal::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let (send, messages) = mpsc::channel(MESSAGES_AHEAD);
     let writing =

@@ -12,9 +12,9 @@ use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_marker::{MarkerOwner, find_owner};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
-use lifeboat_archive::model::{Origin, did_you_mean, parse_time_ns};
-use lifeboat_archive::offline::{SaveReason, SavedConsumer};
-use lifeboat_archive::{Consumer, Scan, Sequences};
+use lifeboat_archive::internal::model::{Origin, did_you_mean, parse_time_ns};
+use lifeboat_archive::internal::offline::{SaveReason, SavedConsumer};
+use lifeboat_archive::internal::{Consumer, Scan, Sequences};
 
 /// The number of lost messages after which the search for more may stop.
 const MAX_COUNTED: u64 = 1000;
@@ -65,7 +65,7 @@ impl SourceState {
             }
             response => response.map_err(failed())?,
         };
-        let mut state = Self::of(connection, (stream, &response), consumers).await?;
+        let mut state = Self::of(connection, stream, &response, consumers).await?;
         state.server = connection.leader_version(&state.info).await;
         Ok(state)
     }
@@ -73,7 +73,8 @@ impl SourceState {
     /// Completes a response to `STREAM.INFO`, apart from the version of its server. The consumers are requested unless `earlier` has as many as it counts.
     pub(super) async fn of(
         connection: &Connection,
-        (stream, response): (&str, &Value),
+        stream: &str,
+        response: &Value,
         earlier: Option<&[ConsumerInfo]>,
     ) -> Result<Self> {
         let failed = || BackupError::request(format!("reading the state of stream {stream}"));

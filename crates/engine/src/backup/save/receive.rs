@@ -15,8 +15,9 @@ use crate::backup::Progress;
 use crate::backup::blocking::{ChunkReader, join, run_blocking};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Snapshot, StreamState};
-use lifeboat_archive::offline::{BackupMethod, DigestWriter, Staging, SyncingFile, is_scratch};
-use lifeboat_archive::{Archive, ReadCallback, Scan};
+use lifeboat_archive::internal::files::is_scratch;
+use lifeboat_archive::internal::offline::{BackupMethod, DigestWriter, Staging, SyncingFile};
+use lifeboat_archive::internal::{Archive, ReadCallback, Scan};
 
 /// Maximum number of bytes that wait for the disk or the decoder. It is more than the default window of any
 /// server. At the limit chunks are no longer acknowledged, which slows down the server.
@@ -55,7 +56,9 @@ pub(super) async fn receive(
     chunk_bytes: usize,
     progress: &Arc<dyn Progress>,
 ) -> Result<ReceivedArchive> {
-    let path = staging.path().join(lifeboat_archive::RECEIVED_FILE);
+    let path = staging
+        .path()
+        .join(lifeboat_archive::internal::RECEIVED_FILE);
     let file = File::create_new(&path).map_err(BackupError::io("creating", &path))?;
     let capacity = (MAX_BUFFERED_BYTES / chunk_bytes.max(1)).clamp(4, 4096);
     let (to_disk, chunks) = mpsc::channel(capacity);

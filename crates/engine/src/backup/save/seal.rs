@@ -13,23 +13,22 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{StreamState, is_lasting};
-use lifeboat_archive::compat::remarks::is_about_redelivery;
-use lifeboat_archive::model::Origin;
-use lifeboat_archive::offline::{
-    ArchiveFacts, BackupFiles, Manifest, SavedConsumer, Staging, assess_scan,
-    describe_repeated_deliveries,
+use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
+use lifeboat_archive::internal::offline::{
+    BackupFiles, Manifest, SavedConsumer, Staging, assess_scan, describe_repeated_deliveries,
 };
-use lifeboat_archive::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
+use lifeboat_archive::internal::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
 /// the manifest that describe these files are set here.
 pub(super) fn seal(
     staging: &Staging,
     received: &ReceivedArchive,
-    (saved, start_sequence): (&[SavedConsumer], Option<u64>),
-    (manifest, origin, mut notes): (Manifest, &Origin, Vec<String>),
+    saved: &[SavedConsumer],
+    manifest: Manifest,
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
+    let mut notes = manifest.notes.unwrap_or_default();
     notes.retain(|note| !is_about_redelivery(note));
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
@@ -44,7 +43,12 @@ pub(super) fn seal(
     fs::rename(&received.path, &archive).map_err(BackupError::io("renaming", &archive))?;
     let sha256 = received.sha256.clone();
     let found = Manifest::for_archive(&manifest.stream, &received.scan, received.bytes, sha256);
-    let manifest = Manifest {
+    let scan = &received.scan;
+    let temporary = scan
+        .consumers
+        .iter()
+        .filter(|consumer| !is_lasting(&consumer.config));
+    let mut manifest = Manifest {
         metadata_sha256: staging.write_metadata(&received.config, &received.state)?,
         method: received.method,
         missing_consumers: manifest.missing_consumers,
@@ -55,14 +59,14 @@ pub(super) fn seal(
         missing: manifest.missing,
         server: manifest.server,
         taken_at: manifest.taken_at,
+        notes: Some(notes),
+        temporary_consumers: temporary.map(|consumer| consumer.name.clone()).collect(),
+        late_sequences: scan.indexed_sequence.saturating_sub(scan.last_sequence),
+        start_sequence: manifest.start_sequence,
+        origin: manifest.origin,
         ..found
     };
-    let (mut facts, scan) = (ArchiveFacts::default(), &received.scan);
-    let temporary = scan.consumers.iter().filter(|one| !is_lasting(&one.config));
-    facts.temporary_consumers = temporary.map(|one| one.name.clone()).collect();
-    facts.late_sequences = scan.indexed_sequence.saturating_sub(scan.last_sequence);
-    facts.start_sequence = start_sequence;
-    Ok(manifest.write_with_facts(origin, staging, notes, facts)?)
+    Ok(manifest.write(staging)?)
 }
 
 /// Summarizes a sealed backup with the same assessment that all other commands use.
@@ -144,17 +148,9 @@ impl SealedBackup {
         }
         self.files.source_positions()?.write(&staging)?;
         let saved = self.files.saved_consumers.clone();
-        let (origin, start) = (
-            self.files.origin(),
-            self.files.archive_facts().start_sequence,
-        );
+        manifest.notes = Some(notes);
         let sealing = run_blocking(move || {
-            seal(
-                &staging,
-                &repaired,
-                (&saved, start),
-                (manifest, &origin, notes),
-            )?;
+            seal(&staging, &repaired, &saved, manifest)?;
             Ok::<_, BackupError>((staging.sync()?, repaired))
         });
         let (staging, repaired) = sealing.await??;

@@ -13,7 +13,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::backup::error::{BackupError, Result};
 use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::offline::SourcePositions;
+use lifeboat_archive::internal::offline::SourcePositions;
 
 /// The time in which a stream stores a message that it has received.
 const STORE_TIME: Duration = Duration::from_millis(100);

@@ -1,12 +1,12 @@
 //! Counts a snapshot against its sources. It reads only files.
 
 use std::path::Path;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::fates::{Fates, Inquest};
-use super::join::{Key, Record, join, lock, take};
+use super::join::{Key, Record, join, take};
 use super::repeats::{Places, count_repeats, is_lasting};
 use super::request::Beginning;
 use super::result::{Lack, SourceKind, Tally};
@@ -17,10 +17,10 @@ use crate::backup::undo::content::Content;
 use crate::backup::undo::{MAX_MARK_BYTES, MessageId, digest};
 use crate::copies::SourcePosition;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::effects::publisher_id_of;
-use lifeboat_archive::model::stream_differences;
-use lifeboat_archive::{Message, Sequences};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::effects::publisher_id_of;
+use lifeboat_archive::internal::model::stream_differences;
+use lifeboat_archive::internal::{Message, Sequences};
 
 /// The side of the snapshot in a join. The sources follow.
 const SNAPSHOT: usize = 0;
@@ -101,7 +101,7 @@ impl Census<'_> {
             let id = MessageId::of(message);
             if side == SNAPSHOT && id.time_ns < message.time_ns && message.time_ns >= self.began_ns
             {
-                lock(&republished).insert(message.sequence);
+                republished.lock().insert(message.sequence);
             }
             Some([id.time_ns.cast_unsigned(), id.content])
         };
@@ -167,7 +167,7 @@ impl Census<'_> {
             alias_of(message, kind).or_else(|| {
                 let key = key_if_unmarkable(message, size_limit)?;
                 if side == SNAPSHOT && message.time_ns >= self.began_ns {
-                    lock(&unmarked).insert(message.sequence);
+                    unmarked.lock().insert(message.sequence);
                 }
                 Some(key)
             })

@@ -3,7 +3,7 @@
 //! The settings of the source decide, not the current ones, because an edit of a limit can be the accident. Suppose that a backup has
 //! 100 messages with `max_msgs` 120, and 30 have arrived since. The oldest 10 are replaced. Any further absent one is missing.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use serde_json::{Map, Value};
 
@@ -18,9 +18,9 @@ use crate::backup::undo::survivors::{Arrivals, Group};
 use crate::backup::undo::values::find_fragments;
 use crate::backup::undo::{CounterLedger, CounterMessage, digest, is_new_stream, original_time_ns};
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::model::continuity::{EXPIRY_SKEW_NS, Rules};
-use lifeboat_archive::model::effects::{CounterLoss, Meaning, StreamModel};
-use lifeboat_archive::{Expiry, Sequences};
+use lifeboat_archive::internal::model::continuity::{EXPIRY_SKEW_NS, Rules};
+use lifeboat_archive::internal::model::effects::{CounterLoss, Meaning, StreamModel};
+use lifeboat_archive::internal::{Expiry, Sequences};
 
 #[derive(Debug, Default)]
 pub(super) struct Fates {
@@ -134,17 +134,26 @@ impl Inquest<'_> {
             return Ok(absent.clone());
         }
         let (mut end_ns, mut subjects) = (i64::MIN, HashSet::new());
+        // The newest value of each absent key. A rolled-back bucket can have an old value of one key, and a newer one of another.
+        let mut key_ends_ns = HashMap::new();
         self.source.content().for_each(|message| {
             end_ns = end_ns.max(message.time_ns);
             if model.replaces_messages() && absent.contains(message.sequence) {
                 subjects.insert(digest(message.subject));
+            }
+            if model.meaning == Meaning::Keys && subjects.contains(&digest(message.subject)) {
+                let key_end_ns = key_ends_ns
+                    .entry(digest(message.subject))
+                    .or_insert(i64::MIN);
+                *key_end_ns = message.time_ns.max(*key_end_ns);
             }
         })?;
         let mut later = Sequences::new();
         Content::of(self.snapshot).for_each(|message| {
             // A republished object has a new ID, so it replaces the saved one.
             let is_object = model.meaning == Meaning::Objects && message.time_ns > end_ns;
-            if is_object || original_time_ns(message) > end_ns {
+            let key_end_ns = key_ends_ns.get(&digest(message.subject));
+            if is_object || original_time_ns(message) > *key_end_ns.unwrap_or(&end_ns) {
                 later.insert(message.sequence);
             }
         })?;

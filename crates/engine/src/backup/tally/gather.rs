@@ -18,8 +18,8 @@ use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::Staging;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::Staging;
 
 /// A snapshot of this size is always taken.
 const SMALL_SNAPSHOT: u64 = 1 << 30;
@@ -30,7 +30,6 @@ const MAX_SNAPSHOT_RATIO: u64 = 10;
 const COPY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Takes the tallies of the streams of one account. It changes nothing on the servers.
-#[doc(hidden)]
 pub struct AccountTally<'a> {
     connection: &'a Connection,
     /// Listed by the first tally that needs them.

@@ -14,7 +14,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::filters::Matches;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::{Consumer, Sequences};
+use lifeboat_archive::internal::{Consumer, Sequences};
 
 pub(super) struct Work<'a> {
     source: &'a Source,

@@ -7,13 +7,14 @@ use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
 use std::panic::resume_unwind;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
+
+use parking_lot::Mutex;
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::content::Content;
 use crate::backup::undo::digest;
-use lifeboat_archive::Message;
+use lifeboat_archive::internal::Message;
 
 /// A part takes 32 MB of memory.
 const RECORDS_PER_PART: u64 = 1_000_000;
@@ -54,7 +55,7 @@ pub(super) fn join(
             if let Some(key) = key_of(side, message).filter(|_| written.is_ok()) {
                 let sequence = message.sequence;
                 let part = usize::try_from(digest(key) % count).unwrap_or(0);
-                written = lock(&parts)[part].add(Record {
+                written = parts.lock()[part].add(Record {
                     key,
                     side,
                     sequence,
@@ -79,13 +80,8 @@ pub(super) fn join(
     Ok(())
 }
 
-/// A thread that panics ends the join, so a poisoned value is never used.
-pub(super) fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 pub(super) fn take<T: Default>(value: &Mutex<T>) -> T {
-    std::mem::take(&mut lock(value))
+    std::mem::take(&mut value.lock())
 }
 
 impl Part {

@@ -9,7 +9,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::filters::Matches;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::{Consumer, ConsumerState, Sequences};
+use lifeboat_archive::internal::{Consumer, ConsumerState, Sequences};
 
 /// Returns the consumers of a snapshot, with counts that fit its messages. `later` are the reports after the snapshot.
 pub(super) fn read_consumers(
@@ -57,8 +57,8 @@ impl Queue {
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_archive::Pending;
-    use lifeboat_archive::model::SequencePair;
+    use lifeboat_archive::internal::Pending;
+    use lifeboat_archive::internal::model::SequencePair;
 
     use super::*;
 

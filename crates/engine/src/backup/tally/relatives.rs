@@ -10,10 +10,10 @@ use serde_json::{Map, Value};
 
 use super::result::SourceKind;
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::effects::StreamModel;
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::effects::StreamModel;
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::MessageFilter;
 
 /// A running mirror or upstream.
 pub(super) struct Relative<'a> {

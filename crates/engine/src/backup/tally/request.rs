@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::result::SourceKind;
-use lifeboat_archive::offline::MessageFilter;
+use lifeboat_archive::internal::offline::MessageFilter;
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct TallyRequest<'a> {
     pub stream: &'a str,
@@ -21,14 +20,12 @@ pub struct TallyRequest<'a> {
 }
 
 /// A backup that the recovery has used or made.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct SavedSource {
     pub kind: SourceKind,
     pub directory: PathBuf,
 }
 
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub struct Republication<'a> {
     /// Only these messages of the backup are compared.
@@ -38,7 +35,6 @@ pub struct Republication<'a> {
 }
 
 /// What the recovery has done with the stream that it found.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Beginning {
     /// It has at most published to it.

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use crate::jetstream::option_words;
 
 /// The result for one stream.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub enum Count {
     Taken(Box<Tally>),
@@ -17,7 +16,6 @@ pub enum Count {
 }
 
 /// The messages of a stream after its recovery. A message that several sources have counts once.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     /// The stream has them, and lacked them before.
@@ -49,7 +47,6 @@ pub struct Tally {
 }
 
 /// The messages that a source has and the stream lacks, without a reason.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lack {
     pub kind: SourceKind,
@@ -63,7 +60,6 @@ pub struct Lack {
 }
 
 /// A message is counted for the first kind that has it.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SourceKind {
     /// The stream as it was before a restore.

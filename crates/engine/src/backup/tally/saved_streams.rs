@@ -7,15 +7,14 @@ use super::relatives::mirrored_stream;
 use super::request::SavedSource;
 use super::result::SourceKind;
 use crate::backup::restore::replace::path_next_to;
-use lifeboat_archive::MANIFEST_FILE;
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{BackupFiles, REPLACED_INFIX};
+use lifeboat_archive::internal::MANIFEST_FILE;
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::{BackupFiles, REPLACED_INFIX};
 
 /// A directory can have those of accounts, which have those of streams.
 const MAX_DEPTH: u32 = 2;
 
 /// The replaced streams, salvages and backups of a recovery, oldest first.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct SavedStreams(Vec<SavedStream>);
 
@@ -64,6 +63,12 @@ impl SavedStreams {
         } else if let Some(depth) = depth.checked_sub(1) {
             entries_of(directory).for_each(|entry| self.search(&entry, depth));
         }
+    }
+
+    /// Returns the directories of the streams that restores have replaced.
+    pub fn replaced(&self) -> Vec<PathBuf> {
+        let replaced = self.0.iter().filter(|saved| saved.is_replaced);
+        replaced.map(|saved| saved.directory.clone()).collect()
     }
 
     /// Returns the backups of a stream, and those of its mirrors.

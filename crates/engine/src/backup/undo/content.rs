@@ -1,7 +1,7 @@
 //! Some messages of an archive.
 
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::{Archive, Message, Result, Sequences};
+use lifeboat_archive::internal::{Archive, Message, Result, Sequences};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Content<'a> {

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::content::Content;
-use super::identity::digest;
-use lifeboat_archive::model::{SubjectPattern, filter_patterns};
-use lifeboat_archive::{Consumer, Result, Sequences};
+use lifeboat_archive::internal::model::{SubjectPattern, filter_patterns};
+use lifeboat_archive::internal::{Consumer, Result, Sequences};
 
 const EVERYTHING: &str = ">";
 
@@ -57,20 +56,6 @@ impl Matches {
             .filter_map(|filter| self.0.get(&filter.to_string()));
         matches.fold(Sequences::new(), |all, messages| all | messages)
     }
-}
-
-pub(crate) fn takes_one_subject(consumer: &Consumer) -> bool {
-    let filters = filter_patterns(&consumer.config);
-    let is_literal = |filter: &str| literal_prefix(filter) == filter.as_bytes();
-    matches!(&filters[..], [filter] if is_literal(&filter.to_string()))
-}
-
-/// Returns the number of messages of the most frequent subject, or 0 if there is no other subject.
-pub(crate) fn count_largest_subject(content: Content<'_>) -> Result<u64> {
-    let mut counts = HashMap::<u64, u64>::new();
-    content.for_each(|message| *counts.entry(digest(message.subject)).or_default() += 1)?;
-    let largest = counts.values().max().filter(|_| counts.len() > 1);
-    Ok(largest.copied().unwrap_or(0))
 }
 
 /// Returns the tokens before the first wildcard, such as `device.7` for `device.7.>`.

@@ -4,9 +4,8 @@ use std::collections::HashSet;
 
 use super::content::Content;
 use super::identity::digest;
-use super::replay::{Replaced, Replay};
-use lifeboat_archive::model::effects::{Amount, Rollup, StreamModel};
-use lifeboat_archive::{Message, Result, Sequences};
+use lifeboat_archive::internal::model::effects::{Amount, Replaced, Replay, Rollup, StreamModel};
+use lifeboat_archive::internal::{Message, Result, Sequences};
 
 /// Messages that arrive at a stream, group after group.
 pub(crate) struct Arrivals<'a> {

@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use super::content::Content;
 use super::identity::digest;
-use lifeboat_archive::model::effects::{ObjectMeta, ObjectPart, is_deletion};
-use lifeboat_archive::{Message, Result, Sequences};
+use lifeboat_archive::internal::model::effects::{ObjectMeta, ObjectPart, is_deletion};
+use lifeboat_archive::internal::{Message, Result, Sequences};
 
 /// Returns those of the `optional` messages that belong to no whole object.
 ///

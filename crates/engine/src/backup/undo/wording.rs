@@ -5,8 +5,9 @@ use std::fmt::Display;
 use serde_json::{Map, Value};
 
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::model::Change;
-use lifeboat_archive::model::effects::StreamModel;
+use lifeboat_archive::internal::model::Change;
+use lifeboat_archive::internal::model::effects::StreamModel;
+use lifeboat_archive::internal::model::list_first;
 
 /// The most items that a sentence names.
 const MAX_NAMED: usize = 10;
@@ -27,13 +28,8 @@ pub(crate) fn model_of(stream: &str, config: &Map<String, Value>) -> Result<Stre
 }
 
 /// Joins the first items, and counts the others.
-pub(crate) fn first_of(mut items: Vec<String>) -> String {
-    if items.len() > MAX_NAMED {
-        let more = items.len() - MAX_NAMED;
-        items.truncate(MAX_NAMED);
-        items.push(format!("and {more} more"));
-    }
-    items.join(", ")
+pub(crate) fn first_of(items: Vec<String>) -> String {
+    list_first(MAX_NAMED, items)
 }
 
 /// Lists settings with their live and their saved values.

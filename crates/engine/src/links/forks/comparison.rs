@@ -8,8 +8,8 @@ use crate::continuity::{own_time_ns, rules_of};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
 use crate::links::judge::{Comparison, Fork};
-use lifeboat_archive::model::continuity::{CopyDoubt, Fit, LastCopied};
-use lifeboat_archive::model::{Identity, Life, StoredMessage, parse_time_ns};
+use lifeboat_archive::internal::model::continuity::{CopyDoubt, Fit, LastCopied};
+use lifeboat_archive::internal::model::{Identity, Life, StoredMessage, parse_time_ns};
 
 /// The most messages that are compared besides the anchors. In a large stream, each makes the server load a block.
 const SMALL_BYTES: u64 = 16 << 20;
@@ -96,7 +96,8 @@ impl<'a> ForkSearch<'a> {
     pub(crate) async fn open(
         [copy, upstream]: [Readable<'a>; 2],
         name: UpstreamName<'_>,
-        (sequences, mut times_ns): (BTreeSet<u64>, BTreeSet<i64>),
+        sequences: BTreeSet<u64>,
+        mut times_ns: BTreeSet<i64>,
     ) -> Result<Self, RequestError> {
         times_ns.extend(upstream.info.created.as_deref().and_then(parse_time_ns));
         let mut search = Self::new(copy, upstream, name);

@@ -4,8 +4,8 @@ use serde_json::{Map, Value};
 
 use crate::copies::{STARTS, UpstreamName, filters_of};
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::model::continuity::Rules;
-use lifeboat_archive::model::{
+use lifeboat_archive::internal::model::continuity::Rules;
+use lifeboat_archive::internal::model::{
     Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,
 };
 

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     /// Returns the sequences that are read of a stream with one message each millisecond, and a pause after one of them.
-    fn read(last: u64, (paused, pause_ms): (u64, i64), budget: u32) -> (BTreeSet<u64>, bool) {
+    fn read(last: u64, paused: u64, pause_ms: i64, budget: u32) -> (BTreeSet<u64>, bool) {
         let time = |own: u64| own.cast_signed() + i64::from(own > paused) * pause_ms;
         let mut search = Search::new([1, last], [time(1), time(last)], budget);
         let mut read = BTreeSet::new();
@@ -128,12 +128,12 @@ mod tests {
 
     #[test]
     fn reads_a_small_stream_whole() {
-        assert_eq!(read(50, (0, 0), 50), ((1..=50).collect(), true));
+        assert_eq!(read(50, 0, 0, 50), ((1..=50).collect(), true));
     }
 
     #[test]
     fn reads_both_sides_of_a_pause_in_a_large_stream() {
-        let (read, is_complete) = read(1_000_000, (123_456, 50_000), 64);
+        let (read, is_complete) = read(1_000_000, 123_456, 50_000, 64);
         assert!(
             read.contains(&123_456) && read.contains(&123_457),
             "{read:?}"

@@ -253,6 +253,7 @@ impl Cluster {
                 | Measure::RestoreSalvages
                 | Measure::RestoreOtherHistory(_)
                 | Measure::RaiseAccountLimits
+                | Measure::RaiseStreamLimits(_)
                 | Measure::RepairAccounts
                 | Measure::FindBackups(_)
                 | Measure::RepublishBackups(_)

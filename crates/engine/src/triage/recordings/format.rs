@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::audit::{Absence, AbsenceKind, Backup, Severity};
+use crate::audit::{Absence, AbsenceKind, Backup, Extent};
 use crate::copies::StreamKey;
 use crate::triage::situation::Situation;
 
@@ -24,7 +24,7 @@ pub(super) struct Recording {
 /// The JSON of an [`Absence`] is released, and lacks its evidence.
 #[derive(Serialize, Deserialize)]
 struct RecordedAbsence {
-    severity: Severity,
+    extent: Extent,
     kind: AbsenceKind,
     consumer: Option<String>,
     detail: String,
@@ -78,7 +78,7 @@ impl Recording {
 impl RecordedAbsence {
     fn of(absence: Absence) -> Self {
         Self {
-            severity: absence.severity,
+            extent: absence.extent,
             kind: absence.kind,
             consumer: absence.consumer,
             detail: absence.detail,
@@ -90,7 +90,7 @@ impl RecordedAbsence {
 
     fn of_stream(self, stream: &str) -> Absence {
         let mut absence = Absence::new(self.kind, stream, self.detail);
-        absence.severity = self.severity;
+        absence.extent = self.extent;
         absence.consumer = self.consumer;
         absence.evidence = self.evidence;
         absence.ack_floor = self.ack_floor;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use lifeboat_archive::offline::LoginSource;
+use lifeboat_archive::internal::offline::LoginSource;
 use lifeboat_harness::{Cluster, ClusterBuilder, Credentials, Runtime};
 use lifeboat_wait::{Probe, until};
 use semver::Version;

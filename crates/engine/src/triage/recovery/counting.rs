@@ -7,6 +7,7 @@ use super::protocol::{Ending, Notice, Order, Reply};
 use super::settlement::question_about;
 use crate::backup::Count;
 use crate::triage::result::{Action, AnswerKind, Step, StreamTriage};
+use lifeboat_archive::internal::model::finding::{Finding, topics};
 
 impl Recovery {
     fn streams(&self) -> impl Iterator<Item = &StreamTriage> {
@@ -73,6 +74,16 @@ impl Recovery {
         self.order(Phase::GivingUp(ending), order)
     }
 
+    /// Whether the user has to decide about a count. `--allow` accepts one that was left out, unless a step was incomplete.
+    fn is_open(&self, label: &str, record: &StreamRecord, count: &Count) -> bool {
+        let is_allowed = matches!(count, Count::Omitted(_))
+            && !record.is_incomplete
+            && self
+                .allowances
+                .covers(&Finding::new(topics::UNCOUNTED, "").of_stream(label));
+        !is_allowed && !record.is_settled_by(count)
+    }
+
     pub(super) fn settle(&mut self, waiting: Option<Step>) -> Order {
         let questions = self.streams().filter_map(|stream| {
             let label = stream.label();
@@ -81,7 +92,8 @@ impl Recovery {
                 .streams
                 .get(&label)
                 .zip(self.counts.get(&label))?;
-            (!record.is_settled_by(count)).then(|| question_about(stream, record, count))
+            self.is_open(&label, record, count)
+                .then(|| question_about(stream, record, count))
         });
         // A remedy for an upstream also completes its mirrors.
         let open = questions.min_by_key(|question| question.answers[0].steps.is_empty());
@@ -131,9 +143,10 @@ impl Recovery {
 
     fn leave_open(&self) -> Order {
         let lacks_something = self.counts.iter().any(|(label, count)| {
-            let record = self.journal.streams.get(label);
-            let is_open = record.is_some_and(|record| !record.is_settled_by(count));
-            is_open && (count.lacking() > 0 || matches!(count, Count::Omitted(_)))
+            self.journal.streams.get(label).is_some_and(|record| {
+                let is_incomplete = record.is_incomplete && matches!(count, Count::Omitted(_));
+                self.is_open(label, record, count) && (count.lacking() > 0 || is_incomplete)
+            })
         });
         Order::End(if lacks_something {
             Ending::Incomplete

@@ -81,7 +81,6 @@ pub struct StreamRecord {
 
 impl StreamTriage {
     /// Returns `ACCOUNT/STREAM`.
-    #[doc(hidden)]
     pub fn label(&self) -> String {
         format!("{}/{}", self.account, self.stream)
     }
@@ -106,9 +105,8 @@ impl StreamRecord {
     }
 
     /// Whether a count shows nothing that the user has to decide about.
-    pub fn is_settled_by(&self, count: &Count) -> bool {
-        let is_unknown =
-            count.has_failed() || (matches!(count, Count::Omitted(_)) && self.is_incomplete);
+    pub(crate) fn is_settled_by(&self, count: &Count) -> bool {
+        let is_unknown = count.has_failed() || matches!(count, Count::Omitted(_));
         count.lacking() <= self.accepted_loss.unwrap_or(0) && (!is_unknown || self.accepts_unknown)
     }
 

@@ -6,8 +6,9 @@ use std::time::Duration;
 use super::journal::Journal;
 use super::plan::{Plan, Progress, Purpose, is_about_time};
 use super::protocol::{Completion, Counts, Ending, Event, Notice, Order, Reply};
-use crate::triage::result::{Action, AnswerKind, Step, Triage, Verdict};
+use crate::triage::result::{Action, AnswerKind, Step, Triage};
 use crate::triage::task::Task;
+use lifeboat_archive::internal::model::finding::Allowances;
 
 /// How long the servers get to repair themselves, as the steps say.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -23,6 +24,8 @@ pub struct Recovery {
     pub is_attended: bool,
     /// The servers of `--lost`.
     pub given_lost: Vec<String>,
+    /// The gaps that the user accepts without a question.
+    pub allowances: Allowances,
     /// The result of the last triage.
     pub triage: Option<Triage>,
     /// The result of the last tally.
@@ -136,7 +139,7 @@ impl Recovery {
 impl Recovery {
     fn follow(&mut self, triage: Triage) -> Order {
         let triage = self.triage.insert(triage);
-        if triage.verdict == Verdict::Healthy {
+        if triage.is_final() {
             self.journal.running_restore = None;
             return self.count(None);
         }

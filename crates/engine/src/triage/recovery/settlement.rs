@@ -3,7 +3,7 @@
 use super::journal::{Remedy, StreamRecord};
 use crate::backup::{Count, Lack, SourceKind};
 use crate::jetstream::absolute;
-use crate::triage::commands::REPLACE;
+use crate::triage::commands::{ALLOW_HARMED_COPIES, REPLACE};
 use crate::triage::result::{Action, Answer, AnswerKind, Step, StreamTriage};
 use crate::triage::task::Invocation;
 
@@ -69,7 +69,10 @@ pub fn remedy_for(stream: &StreamTriage, record: &StreamRecord, lack: &Lack) -> 
         let text = format!(
             "Restore {label}. Its publishers get errors meanwhile. It keeps its settings, its consumers and its newer messages. If a consumer has lost its count, finished jobs return too."
         );
-        let words = [source, REPLACE.map(str::to_owned).into()];
+        let mut words = vec![source, REPLACE.map(str::to_owned).into()];
+        if evidence.has_copy {
+            words.push(ALLOW_HARMED_COPIES.map(str::to_owned).into());
+        }
         let command = Invocation::new(&["restore", "stream"], &words.concat());
         (Step::new(Action::Restore, text), command)
     };

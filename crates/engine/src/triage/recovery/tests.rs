@@ -103,6 +103,7 @@ impl World {
             streams: vec![stream],
             steps,
             unchecked: Vec::new(),
+            findings: lifeboat_archive::internal::model::finding::Findings::default(),
         }
     }
 

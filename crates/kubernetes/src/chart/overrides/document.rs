@@ -13,8 +13,7 @@ const HEADER: &str = "\
 # what could reach beyond the namespace of a drill, or what a drill can't use.
 # `lifeboat drill overrides` rewrites this file. Put your own overrides into an earlier one.
 ";
-const COPIES: &str =
-    "# Helm replaces a list as a whole, so this list repeats your entries, with any secrets.";
+const COPIES: &str = "# Helm replaces a list as a whole, so this list repeats your entries, except for the data of Secrets.";
 
 pub(super) struct Override {
     /// The JSON pointer of the value.
@@ -33,7 +32,7 @@ struct Entry {
 #[derive(Clone)]
 pub(in crate::chart) struct Overrides {
     /// The effective values without the overrides.
-    original: Value,
+    pub(super) original: Value,
     /// The values with the overrides.
     pub(super) values: Values,
     entries: BTreeMap<String, Entry>,
@@ -59,11 +58,13 @@ impl Overrides {
         let entry = next.entries.entry(change.pointer).or_default();
         entry.value = change.value;
         // A line break in a name would end the comment.
-        entry.untested.push(change.untested.replace(
+        let untested = change.untested.replace(
             |letter: char| letter.is_control() || letter.is_whitespace(),
             " ",
-        ));
-        entry.untested.dedup();
+        );
+        if !entry.untested.contains(&untested) {
+            entry.untested.push(untested);
+        }
         next
     }
 

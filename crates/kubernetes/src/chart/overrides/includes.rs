@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use lifeboat_harness::observed::read_config;
+use lifeboat_harness::internal::read_config;
 use serde_json::Value;
 
 use super::document::Override;

@@ -12,6 +12,7 @@ mod includes;
 mod objects;
 mod official;
 mod search;
+mod secrets;
 mod settings;
 mod stand_ins;
 

@@ -77,7 +77,7 @@ impl Official<'_> {
         )
     }
 
-    fn override_extra_resource(&self, object: &Value, part: &Part) -> Option<Override> {
+    pub(super) fn override_extra_resource(&self, object: &Value, part: &Part) -> Option<Override> {
         let mut resources = items(self.value(EXTRA_RESOURCES)).to_vec();
         let index = self.find_extra_resource(&resources, object)?;
         let metadata = resources[index]

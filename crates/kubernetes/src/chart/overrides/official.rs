@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::document::Override;
+use super::document::{Override, Overrides};
 use crate::chart::bounds::Inspection;
 use crate::chart::objects::{Objects, Template};
 use crate::json::{at, items};
@@ -31,12 +31,14 @@ pub(super) struct Official<'a> {
     pub(super) scope: String,
     pub(super) seed: &'a str,
     values: &'a Value,
+    /// The values without the overrides.
+    original: &'a Value,
 }
 
 impl<'a> Official<'a> {
     pub(super) fn find(
         inspection: &'a Inspection,
-        values: &'a Value,
+        overrides: &'a Overrides,
         seed: &'a str,
     ) -> Option<Self> {
         let set = find_official_set(&inspection.objects)?;
@@ -44,7 +46,8 @@ impl<'a> Official<'a> {
         Some(Self {
             inspection,
             set,
-            values: at(values, &scope),
+            values: at(&overrides.values.effective, &scope),
+            original: at(&overrides.original, &scope),
             scope,
             seed,
         })
@@ -52,6 +55,10 @@ impl<'a> Official<'a> {
 
     pub(super) fn value(&self, pointer: &str) -> &'a Value {
         at(self.values, pointer)
+    }
+
+    pub(super) fn original_value(&self, pointer: &str) -> &'a Value {
+        at(self.original, pointer)
     }
 
     /// Returns nothing if that would change nothing.

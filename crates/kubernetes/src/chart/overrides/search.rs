@@ -71,11 +71,7 @@ impl<'a> Search<'a> {
 
     async fn apply_known_overrides(&mut self) -> Result<()> {
         for _ in 0..MAX_RENDERINGS {
-            let official = Official::find(
-                &self.inspection,
-                &self.overrides.values.effective,
-                self.seed,
-            );
+            let official = Official::find(&self.inspection, &self.overrides, self.seed);
             let Some(change) =
                 official.and_then(|official| next_override(&official, &self.mistakes))
             else {
@@ -212,12 +208,14 @@ fn next_override(official: &Official<'_>, mistakes: &[&str]) -> Option<Override>
             .or_else(|| official.override_unknown_setting(server))
     };
     of_objects(|part| matches!(part, Part::Kind | Part::Namespace))
+        .or_else(|| official.remove_copied_secret())
         .or_else(|| official.disable_features())
         .or_else(|| official.override_include(&files))
         .or_else(of_settings)
         .or_else(|| of_objects(|part| matches!(part, Part::Reference(_))))
         .or_else(|| of_objects(|_| true))
         .or_else(|| official.override_orphans(server.as_ref()?, mistakes))
+        .or_else(|| official.replace_unused_secret())
 }
 
 fn ways_to_clear(values: &Value, pointer: &str) -> Vec<Override> {

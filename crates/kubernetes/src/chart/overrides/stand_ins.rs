@@ -29,9 +29,18 @@ const CREDENTIALS: [&str; 12] = [
     "prev_key",
 ];
 
+/// Returns an object without data.
+pub(super) fn stand_in(kind: &str, name: &str) -> Value {
+    json!({ "apiVersion": "v1", "kind": kind, "metadata": { "name": name, "labels": { LABEL: "true" } } })
+}
+
+pub(super) fn is_stand_in(object: &Value) -> bool {
+    object["metadata"]["labels"][LABEL] == "true"
+}
+
 impl Official<'_> {
     /// A public user key is also a valid name, password and encryption key.
-    fn credential(&self, object: &str, key: &str) -> Value {
+    pub(super) fn credential(&self, object: &str, key: &str) -> Value {
         let bytes = Sha256::digest(format!("{}/{object}/{key}", self.seed));
         let pair = KeyPair::new_from_raw(KeyPairType::User, bytes.into());
         pair.expect("any 32 bytes are a key").public_key().into()
@@ -55,17 +64,13 @@ impl Official<'_> {
                 );
             }
         }
-        let mut object = json!({ "apiVersion": "v1", "kind": kind, "metadata": { "name": name, "labels": { LABEL: "true" } } });
-        let mut untested = format!("the real {kind} {name}, for which the drill has a stand-in");
+        let mut object = stand_in(kind, name);
         match *kind {
             // The pods keep the reference, so that later values can supply the real Secret.
             "Secret" if self.is_pull_secret(reference) => {
                 object["type"] = "kubernetes.io/dockerconfigjson".into();
                 object["stringData"] = self.needed_data("secret", name).into();
                 object["stringData"][".dockerconfigjson"] = r#"{"auths":{}}"#.into();
-                untested = format!(
-                    "the pull Secret {name}, whose stand-in has no login; for private images, add the real Secret to extraResources"
-                );
             }
             "Secret" => object["stringData"] = self.needed_data("secret", name).into(),
             "ConfigMap" => object["data"] = self.needed_data("configMap", name).into(),
@@ -75,13 +80,33 @@ impl Official<'_> {
             }
             _ => {}
         }
-        self.append(EXTRA_RESOURCES, &[object], &untested)
+        self.append(
+            EXTRA_RESOURCES,
+            &[object],
+            &self.describe_stand_in(kind, name),
+        )
+    }
+
+    /// Says what a drill does not test because of a stand-in.
+    pub(super) fn describe_stand_in(&self, kind: &str, name: &str) -> String {
+        if kind == "Secret" && self.pulls_with(name) {
+            format!(
+                "the pull Secret {name}, whose stand-in has no login; for private images, add a Secret with the label \
+                 `{LABEL}: \"true\"` to extraResources"
+            )
+        } else {
+            format!("the real {kind} {name}, for which the drill has a stand-in")
+        }
     }
 
     pub(super) fn is_pull_secret(&self, reference: &Reference) -> bool {
+        reference.kind == "Secret" && self.pulls_with(&reference.name)
+    }
+
+    fn pulls_with(&self, name: &str) -> bool {
         let parts = self.inspection.objects.0.iter().flat_map(descendants);
         let mut secrets = parts.flat_map(|(_, part)| items(&part["imagePullSecrets"]));
-        reference.kind == "Secret" && secrets.any(|secret| secret["name"] == reference.name)
+        secrets.any(|secret| secret["name"] == name)
     }
 
     /// Returns the keys that pods read. `field` is `secret` or `configMap`.
@@ -119,7 +144,7 @@ impl Official<'_> {
     pub(super) fn override_unknown_setting(&self, server: &Server) -> Option<Override> {
         let stand_ins = items(self.value(EXTRA_RESOURCES))
             .iter()
-            .filter(|object| object["metadata"]["labels"][LABEL] == "true");
+            .filter(|object| is_stand_in(object));
         let data = stand_ins
             .flat_map(|object| entries(&object["stringData"]).chain(entries(&object["data"])));
         let random: Vec<_> = data

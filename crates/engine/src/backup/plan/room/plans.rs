@@ -21,8 +21,9 @@ use crate::backup::plan::upload_form::{SizeLimit, StreamSize, reservation_of, st
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::StreamInfo;
 use crate::survey::RollCall;
-use lifeboat_archive::model::config::Storage;
-use lifeboat_archive::model::upstreams;
+use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_archive::internal::model::upstreams;
 
 /// What concerns the streams of a restore together.
 #[derive(Debug, Default)]
@@ -30,7 +31,7 @@ pub(crate) struct SharedLimits {
     /// Limits of the account or its servers that the streams exceed together.
     pub(crate) exceeded: Vec<String>,
     /// Checks without a result.
-    pub(crate) notes: Vec<String>,
+    pub(crate) findings: Findings,
 }
 
 /// Sets how each stream is sent. Returns notes about the streams together.
@@ -84,13 +85,18 @@ fn record_choice(plan: &mut RestorePlan, choice: Choice) {
     }
 
     if choice.is_doubtful {
-        plan.notes.push(format!(
-            "it is unknown whether the servers have room to load its {}",
-            ByteSize(footprint.stored)
-        ));
+        plan.findings.add(
+            topics::TARGET_BEHAVIOUR,
+            format!(
+                "it is unknown whether the servers have room to load its {}",
+                ByteSize(footprint.stored)
+            ),
+        );
     }
-    plan.notes
-        .extend(choice.may_lose_limit.then(|| String::from(UNCERTAIN_LIMIT)));
+    plan.findings.add_all(
+        topics::TARGET_BEHAVIOUR,
+        choice.may_lose_limit.then(|| String::from(UNCERTAIN_LIMIT)),
+    );
 }
 
 /// Adds an obstacle to each stream that is too large. The streams have to be sent, and their uploads planned.
@@ -99,7 +105,7 @@ pub(crate) async fn check_limits(
     plans: &mut [&mut RestorePlan],
 ) -> SharedLimits {
     let demands = Vec::from_iter(plans.iter().map(|plan| demand_of(target, plan)));
-    let is_possible = Vec::from_iter(plans.iter().map(|plan| plan.obstacles.is_empty()));
+    let is_possible: Vec<bool> = plans.iter().map(|plan| !plan.is_refused()).collect();
     let fitting = |capacity: &Capacity| fit_limits(capacity, &demands, &is_possible);
     let limits = resolve(target, &mut capacity_of(target), fitting).await;
 
@@ -113,14 +119,14 @@ pub(crate) async fn check_limits(
             )),
             Limit::Stream { demand, shortage } => {
                 let shortage = describe_shortage(shortage, is_standalone);
-                plans[demand].obstacles.push(format!("it needs {shortage}"));
+                plans[demand].findings.add(topics::NO_ROOM, format!("it needs {shortage}"));
             }
-            Limit::Replacement { demand, amount } => plans[demand].notes.push(format!(
+            Limit::Replacement { demand, amount } => plans[demand].findings.add(topics::TARGET_BEHAVIOUR, format!(
                 "it only fits if the servers of the existing stream have {}, which some servers lack; otherwise it \
                  is restored without max_bytes",
                 describe_amount(amount)
             )),
-            Limit::Unknown { amount, reason } => shared.notes.push(format!(
+            Limit::Unknown { amount, reason } => shared.findings.add(topics::TARGET_BEHAVIOUR, format!(
                 "it is unknown whether the servers have room for {}: {reason}",
                 describe_amount(amount)
             )),
@@ -128,10 +134,10 @@ pub(crate) async fn check_limits(
     }
 
     // A stream that does not fit at all has a better explanation already.
-    for plan in plans.iter_mut().filter(|plan| plan.obstacles.is_empty()) {
+    for plan in plans.iter_mut().filter(|plan| !plan.is_refused()) {
         let shortage = plan.upload.shortage.filter(|_| shared.exceeded.is_empty());
         let obstacle = shortage.map(|bytes| describe_short_upload(plan, bytes));
-        plan.obstacles.extend(obstacle);
+        plan.findings.add_all(topics::NO_ROOM, obstacle);
     }
     shared
 }
@@ -152,7 +158,7 @@ pub(crate) async fn find_obstacles_of_way_back(
 
     let checking = |capacity: &Capacity| find_account_excesses(capacity, &[&upload.demand]);
     let excesses = resolve(target, &mut capacity, checking).await;
-    if !excesses.is_empty() || !plan.obstacles.is_empty() {
+    if !excesses.is_empty() || plan.is_refused() {
         return excesses.iter().map(describe_excess).collect();
     }
 

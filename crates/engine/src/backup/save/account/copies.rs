@@ -19,8 +19,8 @@ use crate::backup::save::preflight::fetch_info;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::links::{Extent, Handover, Lead, Link, find_next_copied};
-use lifeboat_archive::model::copy_configs;
-use lifeboat_archive::offline::{Manifest, is_mirror};
+use lifeboat_archive::internal::model::copy_configs;
+use lifeboat_archive::internal::offline::{Manifest, is_mirror};
 
 /// A stream that copies another one.
 struct SavedLink {
@@ -79,7 +79,7 @@ impl JointRun<'_, '_> {
                 .filter(is_it)
                 .map(|one| (one, &upstream)),
         );
-        for misfit in find_misfits((&copy, config), &own, &BackupSpan::default()).await? {
+        for misfit in find_misfits(&copy, config, &own, &BackupSpan::default()).await? {
             self.runs[link.copy.0].report(format!(
                 "stream {} and its upstream were saved by different runs: {}. Back up both to a new directory",
                 link.copy.1, misfit.text

@@ -16,9 +16,9 @@ use crate::backup::options::AccountOptions;
 use crate::backup::save::repair::is_queue;
 use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
-use lifeboat_archive::is_valid_name;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::AccountCounts;
+use lifeboat_archive::internal::is_valid_name;
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::offline::AccountCounts;
 
 /// The number of streams whose consumers are listed at the same time.
 const PARALLEL_LISTS: usize = 16;
@@ -108,6 +108,12 @@ impl StreamSelection {
     /// Whether the server has lost contact with a replica of any stream of the account.
     pub(crate) fn has_lost_nodes(&self) -> bool {
         !self.silent.is_empty() || self.infos.values().any(|one| one.just_lost_followers() > 0)
+    }
+
+    /// Whether the server that has listed the streams may be cut off. A meta leader still responds for up to 20 seconds then, and
+    /// does not know the streams that its successor has created.
+    pub(crate) fn may_be_cut_off(&self) -> bool {
+        self.infos.values().any(StreamInfo::is_losing_quorum)
     }
 
     pub(crate) fn config(&self, name: &str) -> Option<&Map<String, Value>> {

@@ -3,8 +3,10 @@
 use super::joint::{JointRun, for_each_account};
 use super::run::{AccountRun, Amendment};
 use crate::backup::error::{BackupError, Result};
-use crate::backup::save::repair::{Additions, Tail, follow_together, may_have_finished_jobs};
-use lifeboat_archive::offline::Manifest;
+use crate::backup::save::repair::{
+    Additions, Tail, describe_unread_jobs, follow_together, may_have_finished_jobs,
+};
+use lifeboat_archive::internal::offline::Manifest;
 
 impl JointRun<'_, '_> {
     /// Follows the saved queues together. The other streams are saved afterwards, so they have what left the queues before.
@@ -21,9 +23,17 @@ impl JointRun<'_, '_> {
                 followed.push((index, &queue.stream));
             }
         }
-        follow_together(&mut tails).await;
+        let needs_proof = self
+            .runs
+            .iter()
+            .any(|run| !run.options.stream.accepts_jobs_in_transit);
+        follow_together(&mut tails, needs_proof).await;
+        let mut unread = vec![Vec::new(); self.runs.len()];
         for ((index, name), (additions, tail)) in followed.into_iter().zip(tails) {
             let run = &mut self.runs[index];
+            if tail.as_ref().is_ok_and(Tail::has_unread_jobs) {
+                unread[index].push(name.as_str());
+            }
             let changed = match tail {
                 Ok(tail) if tail.is_empty() => continue,
                 Ok(tail) => {
@@ -38,6 +48,11 @@ impl JointRun<'_, '_> {
                 Err(error) => run.report(format!(
                     "jobs that moved to queue {name} during the backup can be missing: {error}"
                 )),
+            }
+        }
+        for (run, names) in self.runs.iter_mut().zip(unread) {
+            if !names.is_empty() && !run.options.stream.accepts_jobs_in_transit {
+                run.report(describe_unread_jobs(&names.join(", ")));
             }
         }
         Ok(())

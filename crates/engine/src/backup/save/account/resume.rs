@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 
 use serde::Deserialize;
@@ -19,10 +19,10 @@ use super::order::StreamSelection;
 use super::run::AccountRun;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::offline::{AccountRecord, StreamRecord};
+use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
+use lifeboat_archive::internal::offline::{AccountRecord, StreamRecord};
 
-const FILE: &str = lifeboat_archive::START_FILE;
-const NEXT_FILE: &str = "lifeboat-start.json.new";
+const FILE: &str = lifeboat_archive::internal::START_FILE;
 const VERSION: u32 = 1;
 
 /// The account when the first run of its backup began.
@@ -43,7 +43,8 @@ impl FirstRun {
     /// positions of the first run, as far as they are known.
     pub(crate) fn begin(
         directory: &Path,
-        (record, earlier): (&AccountRecord, Option<&AccountRecord>),
+        record: &AccountRecord,
+        earlier: Option<&AccountRecord>,
         selection: &mut StreamSelection,
     ) -> Result<Self> {
         let path = directory.join(FILE);
@@ -106,10 +107,11 @@ impl FirstRun {
             "consumers": consumers,
             "unsaved": self.unsaved,
         });
-        let mut file = fs::File::create(directory.join(NEXT_FILE))?;
-        file.write_all(first.to_string().as_bytes())?;
-        file.sync_all()?;
-        fs::rename(directory.join(NEXT_FILE), directory.join(FILE))
+        write_atomically(
+            &directory.join(FILE),
+            first.to_string().as_bytes(),
+            PRIVATE_MODE,
+        )
     }
 
     /// Removes the file, because the `nats` CLI rejects files beside the directories of streams.

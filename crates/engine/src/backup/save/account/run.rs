@@ -17,7 +17,7 @@ use crate::backup::save::repair::{Additions, Repair, Tail};
 use crate::backup::save::seal::SealedBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
+use lifeboat_archive::internal::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 
 /// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
 const PARALLEL_CHANGES: usize = 32;
@@ -85,8 +85,9 @@ impl AccountRun<'_> {
         let (waits, answering) =
             names.split_at(names.partition_point(|name| silent.contains(name)));
         if let Some(increments) = self.increments {
-            let account = (self.selection.all.len(), !silent.is_empty());
-            Box::pin(increments.list(connection, answering, account)).await;
+            let total = self.selection.all.len();
+            let has_silent = !silent.is_empty();
+            Box::pin(increments.list(connection, answering, total, has_silent)).await;
         }
         let jobs = self.options.jobs.clamp(1, Semaphore::MAX_PERMITS);
         let reads = if connection.is_continuous() {

@@ -8,8 +8,8 @@ use glob::Pattern;
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use lifeboat_archive::model::NameFilter;
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::offline::{
     self, AccountFiles, AccountRecord, AccountStreams, OfflineError, Staging, commit_directory,
     remove_abandoned, resumable_path,
 };

@@ -14,7 +14,7 @@ use crate::backup::save::changes::increments::{Attempt, Increments};
 use crate::backup::save::commit::PendingBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::offline::{BackupFiles, Manifest};
+use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
 
 /// The number of streams that wait for the disk while the next ones are read. File systems combine their syncs. Each keeps
 /// its files open.
@@ -112,10 +112,10 @@ impl StreamSaver<'_> {
         }
         let (connection, options) = (self.connection, self.options.stream);
         let consumers = self.selection.consumers.get(name);
-        let stream = (name, consumers.map_or(&[][..], Vec::as_slice));
+        let earlier = consumers.map_or(&[][..], Vec::as_slice);
         let progress = self.progress.stream(name);
         if let Some(increments) = self.increments {
-            let saving = increments.save(connection, stream, (path, options), &*progress);
+            let saving = increments.save(connection, name, earlier, path, options, &*progress);
             match Box::pin(saving).await? {
                 Attempt::Unchanged => return Ok(Reading::Finished(Outcome::Unchanged)),
                 Attempt::Saved(saved) => return Ok(Reading::Finished(Outcome::Saved(saved))),
@@ -125,7 +125,7 @@ impl StreamSaver<'_> {
             }
         }
         let _slot = self.wait_for(&self.shared.snapshots, name).await;
-        let backup = prepare_backup(connection, stream, path, options, progress).await?;
+        let backup = prepare_backup(connection, name, earlier, path, options, progress).await?;
         let commit_slot = self.shared.commits.acquire().await.ok();
         Ok(Reading::Uncommitted(Box::new(backup), commit_slot))
     }

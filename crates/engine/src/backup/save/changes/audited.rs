@@ -5,10 +5,10 @@ use serde_json::json;
 use super::baseline::{Baseline, DirectoryFacts};
 use super::holdings::Holdings;
 use super::value_collector::{READ_VALUES, ValueCollector};
-use lifeboat_archive::model::continuity::Rules;
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{Consumer, Expiry, Level, Message, Scan};
+use lifeboat_archive::internal::model::continuity::Rules;
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_archive::internal::{Consumer, Expiry, Level, Message, Scan};
 
 /// Returns the sequence after which a backup can have only reserved those that were used while it ran. Its last time is then that
 /// of its last message, and the stream can still have younger ones at those sequences.
@@ -19,7 +19,7 @@ fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
     if reached >= state.last_seq {
         return None;
     }
-    let dated = match files.archive_facts().start_sequence {
+    let dated = match files.start_sequence() {
         Some(start) => reached.max(start),
         // A bucket has so many gaps that this would hide its rollbacks.
         None if Rules::from_config(files.config()?).replaces_values() => return None,
@@ -108,7 +108,7 @@ impl Baseline {
         for (sequence, time_ns) in first.into_iter().chain(last) {
             holdings.add_message(sequence, time_ns);
         }
-        let start = files.archive_facts().start_sequence;
+        let start = files.start_sequence();
         let mut baseline = Self {
             last_sequence: state.last_seq,
             first_saved: first.filter(|_| state.messages > 0),

@@ -10,10 +10,10 @@ use super::holdings::Holdings;
 use crate::backup::save::preflight::SourceState;
 use crate::continuity::last_values::LastValues;
 use crate::jetstream::{KnownSequences, StreamState};
-use lifeboat_archive::model::continuity::StreamKind;
-use lifeboat_archive::model::{Retention, is_short_lived, parse_time_ns};
-use lifeboat_archive::offline::sha256;
-use lifeboat_archive::{Sequences, sequences_as_text};
+use lifeboat_archive::internal::model::continuity::StreamKind;
+use lifeboat_archive::internal::model::{Retention, is_short_lived, parse_time_ns};
+use lifeboat_archive::internal::offline::sha256;
+use lifeboat_archive::internal::{Sequences, sequences_as_text};
 
 /// How much the creation times differ that the servers of a cluster report for one stream.
 const CREATION_JITTER_NS: i64 = 1_000_000_000;
@@ -54,8 +54,8 @@ pub struct Baseline {
     /// Not set for a point.
     #[serde(skip)]
     pub(super) directory: Option<DirectoryFacts>,
-    /// Not set for a point, which has only their digest.
-    #[serde(skip)]
+    /// Points before version 5 of the repository format have only their digest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) limits: Option<Retention>,
 }
 
@@ -73,7 +73,6 @@ pub(super) struct DirectoryFacts {
 
 /// How a backup relates to the earlier ones of its stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Continuity {
     /// The backup has only the messages that the earlier ones lack.
     Continued,
@@ -139,7 +138,6 @@ impl Baseline {
     }
 
     /// Returns the ack floor of a consumer. If that has started again, a restore point keeps the one from before.
-    #[doc(hidden)]
     pub fn ack_floor(&self, consumer: &str) -> Option<u64> {
         self.holdings.ack_floor(consumer)
     }
@@ -222,14 +220,18 @@ impl Baseline {
             totals: Some((state.messages, state.last_seq, state.bytes)),
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
             holdings,
+            limits: Some(Retention::from_config(&config)),
             created: before.info.created.clone(),
             fingerprint: sha256(described.as_bytes()),
             ..Self::default()
         }
     }
 
-    /// A new creation time has to be recorded while messages still show that the stream is the same.
+    /// A new creation time has to be recorded while messages still show that the stream is the same. Likewise, a point
+    /// without the limits needs a successor before they are edited.
     pub(super) fn has_same_state(&self, other: &Self) -> bool {
-        self.fingerprint == other.fingerprint && self.created == other.created
+        self.fingerprint == other.fingerprint
+            && self.created == other.created
+            && self.limits == other.limits
     }
 }

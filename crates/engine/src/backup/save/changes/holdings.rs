@@ -9,10 +9,10 @@ use super::worker::{ConsumerSummary, Worker};
 use crate::continuity::{concealed, counts_of, digest_of_limits, sight_consumer};
 use crate::copies::topology_of;
 use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
-use lifeboat_archive::model::continuity;
-use lifeboat_archive::model::{Retention, RetentionPolicy, SequencePair, parse_time_ns};
-use lifeboat_archive::offline::BackupFiles;
-use lifeboat_archive::{Scan, Sequences, sequences_as_text};
+use lifeboat_archive::internal::model::continuity;
+use lifeboat_archive::internal::model::{Retention, RetentionPolicy, SequencePair, parse_time_ns};
+use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
+use lifeboat_archive::internal::{Scan, Sequences, sequences_as_text};
 
 /// The number of messages whose times are kept for each `max_age`.
 const STAMPS_PER_AGE: u64 = 8;
@@ -41,7 +41,7 @@ pub(crate) struct Holdings {
     pub(super) bytes: Option<u64>,
     pub(super) subjects: Option<u64>,
     /// The number of messages of a bucket that were removed while it was read. Each can have been the last of one of these subjects.
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "lifeboat_archive::internal::model::is_zero")]
     pub(super) vanished: u64,
     /// The number of its messages and its last sequence, when its subjects were counted.
     #[serde(skip)]
@@ -73,14 +73,6 @@ pub(crate) struct Holdings {
     pub(super) worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
-}
-
-#[expect(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde passes a reference"
-)]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 /// The consumer sequence and the stream sequence of an ack floor, and the last stream sequence that was delivered.
@@ -158,13 +150,11 @@ impl Holdings {
 
     /// Adds what the manifest of a backup says of its archive.
     pub(super) fn add_manifest(&mut self, files: &BackupFiles) {
-        let facts = files.archive_facts();
-        self.late_sequences = Some(facts.late_sequences);
-        let archived = files
-            .manifest
-            .iter()
-            .flat_map(|one| &one.consumers)
-            .filter(|one| !facts.temporary_consumers.contains(&one.name))
+        let unsealed = Manifest::default();
+        let manifest = files.manifest.as_ref().unwrap_or(&unsealed);
+        self.late_sequences = Some(manifest.late_sequences);
+        let archived = (manifest.consumers.iter())
+            .filter(|one| !manifest.temporary_consumers.contains(&one.name))
             .map(|one| (&one.name, (one.delivered, one.ack_floor)));
         let saved = files
             .saved_consumers

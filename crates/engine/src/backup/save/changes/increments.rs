@@ -16,10 +16,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::baseline::Baseline;
@@ -39,9 +39,9 @@ use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{sight_stream, workers_of};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
-use lifeboat_archive::Sequences;
-use lifeboat_archive::model::continuity::Sighting;
-use lifeboat_archive::offline::{Manifest, Staging};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::continuity::Sighting;
+use lifeboat_archive::internal::offline::{Manifest, Staging};
 
 /// The time in which a new leader applies its log.
 const APPLY_TIME: Duration = Duration::from_secs(2);
@@ -93,7 +93,7 @@ impl<'a> Increments<'a> {
     }
 
     fn with_captures<T>(&self, work: impl FnOnce(&mut BTreeMap<String, Capture>) -> T) -> T {
-        work(&mut self.captures.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.captures.lock())
     }
 
     /// Reads the states of streams together, so that the unchanged ones need no requests. An earlier list would not do: the
@@ -102,7 +102,8 @@ impl<'a> Increments<'a> {
         &self,
         connection: &Connection,
         names: &[String],
-        (all, has_silent): (usize, bool),
+        all: usize,
+        has_silent: bool,
     ) {
         let is_cheaper = names.len() > 1 + all / ITEMS_PER_PAGE;
         // A single backup would wait for the silent streams again.
@@ -116,22 +117,23 @@ impl<'a> Increments<'a> {
             (found.reports).retain(|name, _| !found.silent.contains(name));
             listed = found.reports;
         }
-        *self.listed.lock().unwrap_or_else(PoisonError::into_inner) = listed;
+        *self.listed.lock() = listed;
     }
 
     /// Returns the state of a stream, if the list shows that it is unchanged.
     async fn find_unchanged(
         &self,
         connection: &Connection,
-        (stream, earlier): (&str, &[ConsumerInfo]),
+        stream: &str,
+        earlier: &[ConsumerInfo],
         has_consumers: bool,
     ) -> Option<SourceState> {
         let previous = self.baselines.get(stream)?;
-        let report = (self.listed.lock().unwrap_or_else(PoisonError::into_inner)).remove(stream)?;
+        let report = self.listed.lock().remove(stream)?;
         if report["state"]["last_seq"] != previous.cursor() {
             return None;
         }
-        let before = SourceState::of(connection, (stream, &report), Some(earlier));
+        let before = SourceState::of(connection, stream, &report, Some(earlier));
         let mut before = (before.await.ok()).filter(|one| !one.info.is_losing_quorum())?;
         prepare_consumers(&mut before, earlier, has_consumers);
         Baseline::of(&before, !has_consumers)
@@ -207,24 +209,33 @@ impl<'a> Increments<'a> {
         }
         let (staging, last) = (Staging::create(target)?, source.before.info.state.last_seq);
         let additions = Additions::new(connection, stream, staging.path());
-        let increment = (additions, Sequences::default(), last);
-        seal_increment(connection, *source, increment, staging, target)
-            .await
-            .map(Some)
+        seal_increment(
+            connection,
+            *source,
+            additions,
+            Sequences::default(),
+            last,
+            staging,
+            target,
+        )
+        .await
+        .map(Some)
     }
 
     /// Saves the changes of a stream. The `earlier` consumers are restored at these positions.
     pub(crate) async fn save(
         &self,
         connection: &Connection,
-        (stream, earlier): (&str, &[ConsumerInfo]),
-        (target, options): (&Path, BackupOptions),
+        stream: &str,
+        earlier: &[ConsumerInfo],
+        target: &Path,
+        options: BackupOptions,
         progress: &dyn Progress,
     ) -> Result<Attempt> {
         let (began, mut retry) = (Instant::now(), RetryState::new(options));
         loop {
             retry.attempts += 1;
-            let attempt = self.attempt(connection, (stream, earlier), (target, options));
+            let attempt = self.attempt(connection, stream, earlier, target, options);
             match attempt.await {
                 Ok(Attempt::Saved(mut summary)) => {
                     (summary.attempts, summary.elapsed) = (retry.attempts, began.elapsed());
@@ -250,16 +261,18 @@ impl<'a> Increments<'a> {
     async fn attempt(
         &self,
         connection: &Connection,
-        (stream, earlier): (&str, &[ConsumerInfo]),
-        (target, options): (&Path, BackupOptions),
+        stream: &str,
+        earlier: &[ConsumerInfo],
+        target: &Path,
+        options: BackupOptions,
     ) -> Result<Attempt> {
         let previous = self.baselines.get(stream);
         let cursor = previous.map_or(0, Baseline::cursor);
         let has_consumers = !options.snapshot.no_consumers;
-        let unchanged = self.find_unchanged(connection, (stream, earlier), has_consumers);
+        let unchanged = self.find_unchanged(connection, stream, earlier, has_consumers);
         let before = match unchanged.await {
             Some(before) => before,
-            None => fetch_state(connection, (stream, earlier), previous, has_consumers).await?,
+            None => fetch_state(connection, stream, earlier, previous, has_consumers).await?,
         };
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
@@ -342,7 +355,8 @@ fn prepare_consumers(before: &mut SourceState, earlier: &[ConsumerInfo], has_con
 /// Reads the state of a stream, from a leader that has reached its `previous` backup.
 async fn fetch_state(
     connection: &Connection,
-    (stream, earlier): (&str, &[ConsumerInfo]),
+    stream: &str,
+    earlier: &[ConsumerInfo],
     previous: Option<&Baseline>,
     has_consumers: bool,
 ) -> Result<SourceState> {

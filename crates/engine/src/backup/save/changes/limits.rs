@@ -1,10 +1,10 @@
 //! Keeps a round of a continuous backup short, by leaving out the streams that would delay the others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 
 use crate::backup::error::{BackupError, Result};
 
@@ -15,8 +15,6 @@ const BYTES_PER_SECOND: u64 = 16 << 20;
 
 /// The limits of one round. A stream that exceeds them counts as failed.
 #[derive(Debug)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub struct RoundLimits {
     /// The streams that are not read at all, with the reason.
     pub skipped: BTreeMap<String, String>,
@@ -28,8 +26,6 @@ pub struct RoundLimits {
 
 /// The limit that a stream has exceeded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
-#[non_exhaustive]
 pub enum Excess {
     Size,
     Time,
@@ -54,24 +50,20 @@ impl RoundLimits {
 
     /// Returns the streams that have exceeded a limit, including those that were awaited.
     pub fn excesses(&self) -> BTreeMap<String, Excess> {
-        self.usage().excesses.clone()
-    }
-
-    fn usage(&self) -> MutexGuard<'_, Usage> {
-        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+        self.usage.lock().excesses.clone()
     }
 
     pub(crate) fn has_left_out(&self) -> bool {
-        let usage = self.usage();
+        let usage = self.usage.lock();
         !self.skipped.is_empty() || usage.excesses.keys().any(|one| !self.awaited.contains(one))
     }
 
     pub(crate) fn is_late(&self, stream: &str) -> bool {
-        self.usage().excesses.get(stream) == Some(&Excess::Time)
+        self.usage.lock().excesses.get(stream) == Some(&Excess::Time)
     }
 
     fn exceed(&self, stream: &str, excess: Excess) -> Result<()> {
-        self.usage().excesses.insert(stream.to_owned(), excess);
+        self.usage.lock().excesses.insert(stream.to_owned(), excess);
         if self.awaited.contains(stream) {
             return Ok(());
         }
@@ -86,7 +78,7 @@ impl RoundLimits {
         if bytes <= SMALL_BYTES {
             return Ok(());
         }
-        let mut usage = self.usage();
+        let mut usage = self.usage.lock();
         usage.bytes.remove(stream);
         let all = bytes.saturating_add(usage.bytes.values().sum());
         if all > BYTES_PER_SECOND.saturating_mul(self.time.as_secs()) {

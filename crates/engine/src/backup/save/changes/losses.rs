@@ -2,17 +2,18 @@
 
 use crate::continuity::Inquiry;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::model::continuity::{Doubt, Ledger, Probe, Sighting};
+use lifeboat_archive::internal::model::continuity::{Doubt, Ledger, Probe, Sighting};
 
 /// What a stream has lost, although its configuration does not remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Loss {
     /// The least number of messages.
     pub messages: u64,
+    /// Whether a new or far lower limit can have removed some of them.
+    pub follows_edit: bool,
     /// The jobs that are gone, unless a consumer has received them that was reset or created again since.
     pub doubtful_messages: u64,
-    /// The messages that ordinary work or a loss has removed, such as after an edit of the limits. They are no incident.
+    /// The messages that ordinary work or a loss has removed, such as after a limit was tuned. They are no incident.
     pub undecided_messages: u64,
     /// The durable consumers. A name that begins with `*` was [concealed](super::baseline::Baseline::conceal_consumers).
     pub consumers: Vec<String>,
@@ -21,8 +22,15 @@ pub struct Loss {
 }
 
 impl Loss {
+    /// Whether it calls for an incident.
+    pub fn is_incident(&self) -> bool {
+        self.messages > 0 || self.doubtful_messages > 0 || !self.consumers.is_empty()
+    }
+
     pub(crate) fn add_removals(&mut self, ledger: &Ledger) {
-        self.messages = ledger.lost;
+        let slashed = ledger.count(Doubt::EditOrPurge);
+        self.messages = ledger.lost + slashed;
+        self.follows_edit = slashed > 0;
         // A consumer that is gone is a loss already.
         if self.consumers.is_empty() {
             self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)

@@ -12,8 +12,8 @@ use crate::backup::save::repair::{Additions, Remarks, read_increment, write_incr
 use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::Sequences;
-use lifeboat_archive::offline::{SourcePositions, Staging};
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::offline::{SourcePositions, Staging};
 
 /// A stream before its messages are read.
 pub(super) struct Source {
@@ -72,8 +72,16 @@ pub(super) async fn save_increment(
             return Ok(None);
         }
         learn_from_reads(connection, info, &listing.sequences);
-        let increment = (additions, added, listing.last_sequence);
-        let mut summary = seal_increment(connection, source, increment, staging, target).await?;
+        let mut summary = seal_increment(
+            connection,
+            source,
+            additions,
+            added,
+            listing.last_sequence,
+            staging,
+            target,
+        )
+        .await?;
         summary.notes.extend(obstacle.or(stopped).map(|reason| {
             format!("its messages are read one by one, which costs the server more: {reason}")
         }));
@@ -93,17 +101,20 @@ pub(super) async fn save_increment(
 pub(super) async fn seal_increment(
     connection: &Connection,
     mut source: Source,
-    (additions, added, last): (Additions<'_>, Sequences, u64),
+    additions: Additions<'_>,
+    added: Sequences,
+    last: u64,
     staging: Staging,
     target: &Path,
 ) -> Result<BackupSummary> {
     source.positions.write(&staging)?;
-    let written = write_increment(additions, &source.before, (added, last), staging.path());
-    let snapshot = (written.await?, 0, Remarks::default());
+    let written = write_increment(additions, &source.before, added, last, staging.path()).await?;
     let finished = finish(
         connection,
         &mut source.before,
-        snapshot,
+        written,
+        0,
+        Remarks::default(),
         source.has_consumers,
         staging,
     );

@@ -3,27 +3,26 @@
 use super::baseline::Baseline;
 use crate::continuity::{ask_about_history, concealed};
 use crate::jetstream::Connection;
-use lifeboat_archive::model::continuity::Relation;
+use lifeboat_archive::internal::model::continuity::Relation;
 
 /// What a stream is known to have again of an earlier backup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Regained {
     /// It has that history, and lacks no message of it that ordinary work would have kept.
     pub messages: bool,
     /// It has each of the lost consumers, and no consumer has started again.
     pub consumers: bool,
+    /// Nothing shows another history, or a lost message. Unlike `messages`, it is also set if ordinary work has removed them all.
+    pub continues: bool,
 }
 
 impl Baseline {
     /// Whether it has one of these consumers.
-    #[doc(hidden)]
     pub fn has_any_consumer(&self, names: &[String]) -> bool {
         !self.holdings.split_consumers(names.iter()).0.is_empty()
     }
 
     /// Compares the running stream with this backup. Without a response, nothing counts as regained.
-    #[doc(hidden)]
     pub async fn find_regained(
         &self,
         connection: &Connection,
@@ -60,6 +59,7 @@ impl Baseline {
                 .any(|lost| concealed(lost) == concealed(name))
         };
         Some(Regained {
+            continues: !matches!(verdict.relation, Relation::Parted(_)) && verdict.ledger.lost == 0,
             messages: has_messages
                 && verdict.relation == Relation::Continues
                 && verdict.ledger.lost == 0,

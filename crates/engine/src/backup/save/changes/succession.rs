@@ -4,11 +4,11 @@ use super::baseline::{Baseline, Continuity};
 use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use lifeboat_archive::model::continuity::{
+use lifeboat_archive::internal::model::continuity::{
     Mark, Relation, Sighting, is_expiry_skew, is_recreated, relate,
 };
-use lifeboat_archive::offline::{BackupFiles, is_mirror};
-use lifeboat_archive::{Expiry, Level, Sequences};
+use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
+use lifeboat_archive::internal::{Expiry, Level, Sequences};
 
 impl Baseline {
     /// Keeps the earlier consumers that did not respond, and returns those that are gone.

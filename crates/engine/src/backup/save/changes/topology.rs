@@ -6,10 +6,10 @@ use time::OffsetDateTime;
 
 use super::baseline::Baseline;
 use crate::copies::UpstreamName;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::continuity::{LastCopied, Mark, UpstreamStart};
-use lifeboat_archive::model::parse_time_ns;
-use lifeboat_archive::offline::{BackupFiles, is_mirror};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::continuity::{LastCopied, Mark, UpstreamStart};
+use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
 
 impl Baseline {
     /// Returns the stream of the same account that this one mirrors.

@@ -10,9 +10,10 @@ use crate::continuity::last_values::{
     LastValues, Run, chunks_of, ends_history, is_marker, store_of, subject_digest,
 };
 use crate::jetstream::SUBJECTS_PER_PAGE;
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::model::continuity::Rules;
-use lifeboat_archive::{Expiry, Message, Sequences};
+use lifeboat_archive::internal::model::Retention;
+use lifeboat_archive::internal::model::continuity::Rules;
+use lifeboat_archive::internal::model::effects::Rollup;
+use lifeboat_archive::internal::{Expiry, Message, Sequences};
 
 /// The number of subjects that a point stores.
 pub(super) const STORED_VALUES: usize = 256;
@@ -125,16 +126,15 @@ impl ValueCollector {
 
     pub(super) fn add(&mut self, message: &Message<'_>) {
         let (digest, sequence) = (subject_digest(message.subject), message.sequence);
-        let header = |name: &str| (!message.headers.is_empty()).then(|| message.header(name))?;
-        let has_ended = ends_history(header);
+        let has_ended = ends_history(message.headers);
         if let Some(own) = self.followed.get_mut(&digest) {
             (own.name).get_or_insert_with(|| String::from_utf8_lossy(message.subject).into_owned());
             own.writes += u64::from(own.last < sequence);
             own.has_ended |= own.last < sequence && has_ended;
         }
         let hidden = has_ended.then(|| self.values.remove(&digest)).flatten();
-        if is_marker(header("KV-Operation")) {
-            let hides_values = self.history != Some(1) && header("Nats-Rollup").is_none();
+        if is_marker(message.headers) {
+            let hides_values = self.history != Some(1) && Rollup::of(message.headers).is_none();
             self.markers.insert(sequence);
             if hides_values {
                 self.add_deletion(sequence, hidden.map(|runs| end_of(&runs)));
@@ -284,7 +284,8 @@ mod tests {
     /// Returns the values of a bucket with a history of two, and the earlier ones that are gone.
     fn collect(
         earlier: &LastValues,
-        (first, keys): (u64, &str),
+        first: u64,
+        keys: &str,
         live: &[u64],
     ) -> (LastValues, Vec<u64>) {
         let config = json!({ "max_msgs_per_subject": 2 });
@@ -312,20 +313,20 @@ mod tests {
 
     #[test]
     fn finds_the_values_without_enough_successors() {
-        let (first, _) = collect(&LastValues::default(), (1, "a a a"), &[2, 3]);
+        let (first, _) = collect(&LastValues::default(), 1, "a a a", &[2, 3]);
         let stored = json!({ "after": 0, "values": "2:3:dc4c860143ef" });
         assert_eq!(json!(first), stored);
         assert_eq!(LastValues::deserialize(stored).unwrap(), first);
-        assert_eq!(collect(&first, (4, "a e"), &[3, 4, 5]).1, [0; 0]);
-        assert_eq!(collect(&first, (4, "a a"), &[4, 5]).1, [0; 0]);
-        assert_eq!(collect(&first, (4, "a e"), &[4, 5]).1, [2, 3]);
-        assert_eq!(collect(&first, (4, "e e"), &[3, 4, 5]).1, [2]);
+        assert_eq!(collect(&first, 4, "a e", &[3, 4, 5]).1, [0; 0]);
+        assert_eq!(collect(&first, 4, "a a", &[4, 5]).1, [0; 0]);
+        assert_eq!(collect(&first, 4, "a e", &[4, 5]).1, [2, 3]);
+        assert_eq!(collect(&first, 4, "e e", &[3, 4, 5]).1, [2]);
     }
 
     #[test]
     fn knows_which_values_it_has_dropped() {
         let live = Vec::from_iter(1..=10);
-        let (kept, _) = collect(&LastValues::default(), (1, "a b c d e f g h i j"), &live);
+        let (kept, _) = collect(&LastValues::default(), 1, "a b c d e f g h i j", &live);
         let covered = live
             .iter()
             .filter(|one| kept.covers(&Sequences::from([**one])));

@@ -4,7 +4,7 @@ use super::baseline::Baseline;
 use super::value_collector::{STORED_VALUES, ValueCollector};
 use crate::continuity::Unreplaced;
 use crate::continuity::last_values::LastValues;
-use lifeboat_archive::offline::BackupFiles;
+use lifeboat_archive::internal::offline::BackupFiles;
 
 impl Baseline {
     /// Not set if the archive was not read, or the stream replaces no values.

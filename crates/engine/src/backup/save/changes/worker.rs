@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::jetstream::{ConsumerInfo, receives_all};
-use lifeboat_archive::Consumer;
-use lifeboat_archive::model::{SequencePair, parse_time_ns};
+use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::model::{SequencePair, parse_time_ns};
 
 /// What a backup records of a consumer.
 #[derive(Clone, Copy)]

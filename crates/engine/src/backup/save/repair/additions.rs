@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::sizes::counted_bytes;
 use crate::jetstream::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
-use lifeboat_archive::model::StoredMessage;
-use lifeboat_archive::{ArchiveError, Message, Sequences, Supplement};
+use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_archive::internal::{ArchiveError, Message, Sequences, Supplement};
 
 /// The number of missing parts that are named.
 const MAX_NAMED: usize = 20;
@@ -146,10 +146,10 @@ impl<'a> Additions<'a> {
             return self.read_singly(candidates, filter).await;
         };
         let (saved, mut found) = (&mut self.saved, Sequences::default());
-        let wanted = (candidates.clone(), size);
+        let wanted = candidates.clone();
         let reading = self
             .connection
-            .read_batches(&self.stream, wanted, |message| {
+            .read_batches(&self.stream, wanted, size, |message| {
                 found.insert(message.sequence);
                 saved.add(message);
                 saved.failure.is_none()
@@ -171,9 +171,9 @@ impl<'a> Additions<'a> {
         }
         let _link = self.reserve(candidates.len()).await;
         let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
-        let wanted = (candidates.clone(), filter);
+        let wanted = candidates.clone();
         let found = (self.connection)
-            .probe(&self.stream, wanted, read_ahead, |message| {
+            .probe(&self.stream, wanted, filter, read_ahead, |message| {
                 saved.add(message);
                 saved.failure.is_none()
             })

@@ -9,7 +9,7 @@ use semver::Version;
 use serde_json::{Map, Value};
 
 use crate::jetstream::{StreamInfo, StreamState};
-use lifeboat_archive::model::{Retention, RetentionPolicy};
+use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
 
 /// Older servers can keep messages that are acknowledged during a snapshot.
 const REMOVES_DURING_SNAPSHOTS_SINCE: Version = Version::new(2, 12, 3);
@@ -27,7 +27,8 @@ pub(super) enum Method {
 /// Returns no method if the archive lacks nothing. It began with the state `earlier`, and ends at the sequence `archived`.
 pub(super) fn choose_repair(
     config: &Map<String, Value>,
-    (earlier, archived): (&StreamState, u64),
+    earlier: &StreamState,
+    archived: u64,
     now: &StreamInfo,
 ) -> Option<Method> {
     let has_keys = Retention::from_config(config).per_subject.is_some()
@@ -121,7 +122,7 @@ mod tests {
             config["name"] = json!("S");
             let info =
                 StreamInfo::deserialize(json!({ "config": config, "state": state(now) })).unwrap();
-            let method = choose_repair(config.as_object().unwrap(), (&earlier, 10), &info);
+            let method = choose_repair(config.as_object().unwrap(), &earlier, 10, &info);
             assert_eq!(method, expected, "{config} {now:?}");
         }
     }

@@ -12,9 +12,9 @@ use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::jetstream::{KnownSequences, SequenceListing, StreamInfo};
-use lifeboat_archive::model::config::allows_batches;
-use lifeboat_archive::offline::{BackupMethod, SaveReason};
-use lifeboat_archive::{
+use lifeboat_archive::internal::model::config::allows_batches;
+use lifeboat_archive::internal::offline::{BackupMethod, SaveReason};
+use lifeboat_archive::internal::{
     Archive, ArchiveFormat, MessageArchiveWriter, Scan, Sequences, StreamState,
 };
 
@@ -69,7 +69,8 @@ async fn is_in_open_batch(
 pub(crate) async fn write_increment(
     additions: Additions<'_>,
     before: &SourceState,
-    (added, last): (Sequences, u64),
+    added: Sequences,
+    last: u64,
     directory: &Path,
 ) -> Result<ReceivedArchive> {
     let empty = MessageArchiveWriter::begin(Vec::new(), &StreamState::default(), &[], 0)?;
@@ -87,7 +88,14 @@ pub(crate) async fn write_increment(
         consumers: consumers.map(|saved| saved.to_consumer(last)).collect(),
         ..Scan::default()
     };
-    let described = (&before.info.config, &before.state);
-    let path = directory.join(lifeboat_archive::RECEIVED_FILE);
-    rewrite((archive, scan), described, BackupMethod::Snapshot, path).await
+    let path = directory.join(lifeboat_archive::internal::RECEIVED_FILE);
+    rewrite(
+        archive,
+        scan,
+        &before.info.config,
+        &before.state,
+        BackupMethod::Snapshot,
+        path,
+    )
+    .await
 }

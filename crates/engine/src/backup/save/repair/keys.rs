@@ -10,8 +10,8 @@ use super::objects::ChunkOwners;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
-use lifeboat_archive::model::effects::split_object_subject;
-use lifeboat_archive::{ArchiveFormat, Sequences};
+use lifeboat_archive::internal::model::effects::split_object_subject;
+use lifeboat_archive::internal::{ArchiveFormat, Sequences};
 
 /// The number of subjects that are read together. Their messages are read soon after their last one.
 const SUBJECTS_AT_ONCE: usize = 256;

@@ -8,7 +8,7 @@ use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex};
 use crate::backup::error::Result;
 use crate::jetstream::SUBJECTS_PER_PAGE;
-use lifeboat_archive::{ArchiveFormat, VisitStop};
+use lifeboat_archive::internal::{ArchiveFormat, VisitStop};
 
 struct Subjects {
     /// Whether they need more than one page. The server sorts all of them for each page.

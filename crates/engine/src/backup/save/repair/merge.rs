@@ -13,12 +13,12 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::backup::sizes::counted_bytes;
-use lifeboat_archive::model::config::StreamConfig;
-use lifeboat_archive::model::count;
-use lifeboat_archive::offline::{
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::offline::{
     BackupFiles, BackupMethod, Metadata, RewriteOptions, RewriteSource,
 };
-use lifeboat_archive::{
+use lifeboat_archive::internal::{
     Archive, Consumer, Message, MessageTotals, Scan, Sequences, VisitResult, VisitStop,
 };
 
@@ -34,6 +34,7 @@ pub(crate) struct Repair<'a> {
     pub(super) last_sequence: u64,
     pub(super) consumers: Vec<Consumer>,
     pub(super) notes: Vec<String>,
+    pub(super) has_unread_jobs: bool,
     /// An index that has every kept message, except those that were added since.
     pub(super) index: Option<SubjectIndex>,
 }
@@ -49,6 +50,7 @@ impl<'a> Repair<'a> {
             last_sequence: received.scan.last_sequence,
             consumers: received.scan.consumers.clone(),
             notes: Vec::new(),
+            has_unread_jobs: false,
             index: None,
         })
     }
@@ -176,6 +178,7 @@ impl<'a> Repair<'a> {
         let remarks = Remarks {
             missing: self.additions.saved.missing(),
             notes: std::mem::take(&mut self.notes),
+            has_unread_jobs: self.has_unread_jobs,
         };
         if self.kept == original.live
             && self.consumers == original.consumers
@@ -233,18 +236,25 @@ impl<'a> Repair<'a> {
             forget_removed(consumer, &self.kept);
             consumer.lower_ack_floor();
         }
-        let (described, path) = (
-            (&received.config, &received.state),
-            directory.join("repaired.s2"),
-        );
-        rewrite((self.merged(), scan), described, received.method, path).await
+        let path = directory.join("repaired.s2");
+        rewrite(
+            self.merged(),
+            scan,
+            &received.config,
+            &received.state,
+            received.method,
+            path,
+        )
+        .await
     }
 }
 
 /// Writes the messages and consumers of a scan to a new file, with the configuration and state that the server reported.
 pub(super) async fn rewrite(
-    (archive, scan): (Archive, Scan),
-    (config, state): (&Value, &Value),
+    archive: Archive,
+    scan: Scan,
+    config: &Value,
+    state: &Value,
     method: BackupMethod,
     path: PathBuf,
 ) -> Result<ReceivedArchive> {

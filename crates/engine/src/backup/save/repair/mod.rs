@@ -10,6 +10,7 @@ mod additions;
 mod batches;
 mod choice;
 mod consumers;
+mod glance;
 mod increment;
 mod keys;
 mod lacking_subjects;
@@ -26,9 +27,9 @@ use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::Connection;
 use choice::{Method, choose_repair};
-use lifeboat_archive::ArchiveFormat;
-use lifeboat_archive::model::Retention;
-use lifeboat_archive::model::config::allows_batches;
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_archive::internal::model::Retention;
+use lifeboat_archive::internal::model::config::allows_batches;
 use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
@@ -36,7 +37,7 @@ pub(super) use choice::{is_queue, may_have_finished_jobs};
 pub(super) use consumers::repair_consumers;
 pub(super) use increment::{read_increment, write_increment};
 pub(super) use merge::Repair;
-pub(super) use tail::{Tail, follow_together};
+pub(super) use tail::{Tail, describe_unread_jobs, follow_together};
 
 /// What a repair adds to the manifest.
 #[derive(Debug, Default)]
@@ -44,6 +45,8 @@ pub(super) struct Remarks {
     /// What could not be saved, in sentences.
     pub(super) missing: Vec<String>,
     pub(super) notes: Vec<String>,
+    /// Whether the stream is a queue whose jobs were never all read.
+    pub(super) has_unread_jobs: bool,
 }
 
 /// Repairs an archive in `directory` if the stream changed during its snapshot. `removed` is the number of messages that
@@ -51,7 +54,8 @@ pub(super) struct Remarks {
 pub(super) async fn repair(
     connection: &Connection,
     before: &SourceState,
-    (received, removed): (&mut ReceivedArchive, u64),
+    received: &mut ReceivedArchive,
+    removed: u64,
     directory: &Path,
 ) -> Result<Remarks> {
     let (stream, scan) = (before.info.name(), &received.scan);
@@ -65,11 +69,10 @@ pub(super) async fn repair(
         return Box::pin(repair_batches(connection, before, received, directory)).await;
     }
     let now = fetch_info(connection, stream).await?;
-    let archived = (&received.decoded_state, scan.last_sequence);
     // Blocks keep the replaced values of a key. If it was purged before the backup, only the index shows that they are gone.
     let has_stale_keys = Retention::from_config(&config).per_subject.is_some()
         && !scan.live.is_disjoint(&scan.removed_later);
-    let method = choose_repair(&config, archived, &now);
+    let method = choose_repair(&config, &received.decoded_state, scan.last_sequence, &now);
     let Some(method) = method.or(has_stale_keys.then_some(Method::Keys)) else {
         return Box::pin(repair_batches(connection, before, received, directory)).await;
     };
@@ -86,7 +89,7 @@ pub(super) async fn repair(
             missing: vec![format!(
                 "messages were replaced during the backup, and their successors could not be read; {remedy}"
             )],
-            notes: Vec::new(),
+            ..Remarks::default()
         });
     }
     let (repaired, remarks) = repair.write(directory).await?;

@@ -10,8 +10,8 @@ use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
-use lifeboat_archive::model::effects::ObjectMeta;
-use lifeboat_archive::{Message, Sequences};
+use lifeboat_archive::internal::model::effects::ObjectMeta;
+use lifeboat_archive::internal::{Message, Sequences};
 
 /// How many versions of an object are tried.
 const MAX_VERSIONS: usize = 20;

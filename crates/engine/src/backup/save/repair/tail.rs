@@ -6,16 +6,20 @@
 //! several lists.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
+use futures_util::future::OptionFuture;
 use tracing::debug;
 
 use super::additions::Additions;
+use super::glance::{Queue, glance};
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{ConsumerInfo, KnownSequences, SequenceListing};
-use lifeboat_archive::Sequences;
+use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::compat::remarks::JOBS_IN_TRANSIT;
 
 /// The number of lists that queues keep if they are followed together. They share the instant of the middle one.
 const WINDOW: usize = 3;
@@ -23,6 +27,8 @@ const WINDOW: usize = 3;
 const SAMPLES: usize = 8;
 /// The most rounds. A queue whose jobs last less than a round trip may never have a complete one.
 const MAX_ROUNDS: usize = 40;
+/// The same if a failure would raise an alarm. On an overloaded machine, nine of ten rounds miss a job of some queue.
+const PATIENT_ROUNDS: usize = 1000;
 /// The time after which no more rounds begin than a window needs.
 const FOLLOW_FOR: Duration = Duration::from_secs(10);
 /// The number of queues that are read at the same time.
@@ -63,6 +69,8 @@ struct Round {
     is_complete: bool,
     /// Whether messages came and went since the previous round.
     has_gaps: bool,
+    /// The sequence after the end of the previous round.
+    first_new: u64,
 }
 
 impl Tail {
@@ -132,6 +140,7 @@ impl Tail {
             is_exact: listing.is_exact,
             is_complete: found.len() == unread.len(),
             has_gaps: !new.is_subset(&found),
+            first_new: self.last_sequence + 1,
             listed: listing.sequences,
         });
         self.removed |= unread - found;
@@ -145,6 +154,22 @@ impl Tail {
         self.rounds.len() >= lists
             && rounds().take(lists).all(|round| round.is_complete)
             && rounds().take(lists - 1).all(|round| !round.has_gaps)
+    }
+
+    /// Whether all these sequences were read, unless they are from before the last round. The earlier rounds have read the others,
+    /// or found them gone.
+    fn has_read(&self, sequences: &RangeInclusive<u64>, additions: &Additions<'_>) -> bool {
+        let Some(round) = self.rounds.back() else {
+            return false;
+        };
+        let mut new = Sequences::default();
+        new.insert_range(round.first_new.max(*sequences.start())..=*sequences.end());
+        new.is_subset(&additions.saved.sequences)
+    }
+
+    /// Whether a job that it had while it was followed together with others can be missing.
+    pub(crate) fn has_unread_jobs(&self) -> bool {
+        !self.is_proven && !self.is_complete(WINDOW)
     }
 
     /// Whether the middle list of the last window was read completely.
@@ -169,32 +194,39 @@ async fn list(
     listing.await.map_err(additions.failed())
 }
 
-fn may_continue(rounds: usize, began: Instant) -> bool {
-    rounds < WINDOW || (rounds < MAX_ROUNDS && began.elapsed() < FOLLOW_FOR)
+fn may_continue(rounds: usize, max_rounds: usize, began: Instant) -> bool {
+    rounds < WINDOW || (rounds < max_rounds && began.elapsed() < FOLLOW_FOR)
 }
 
 /// Follows queues until all messages that they had at one instant were read, or for a limited time. The result of a queue
 /// that fails becomes its error.
-pub(crate) async fn follow_together(queues: &mut [(Additions<'_>, Result<Tail>)]) {
+pub(crate) async fn follow_together(
+    queues: &mut [(Additions<'_>, Result<Tail>)],
+    needs_proof: bool,
+) {
     let (began, mut rounds) = (Instant::now(), 0);
-    while may_continue(rounds, began) {
+    let max_rounds = if needs_proof {
+        PATIENT_ROUNDS
+    } else {
+        MAX_ROUNDS
+    };
+    while may_continue(rounds, max_rounds, began) {
         rounds += 1;
-        let mut reads = Vec::new();
-        for (additions, result) in queues.iter_mut() {
-            reads.push(async move {
-                if let Ok(tail) = result
-                    && let Err(error) = tail.read_round(additions).await
-                {
-                    *result = Err(error);
-                }
-            });
-        }
-        let reads = futures_util::stream::iter(reads).buffer_unordered(PARALLEL);
-        reads.count().await;
-        let tails = queues.iter().filter_map(|(_, tail)| tail.as_ref().ok());
-        let open: Vec<&Tail> = tails.filter(|tail| !tail.is_complete(WINDOW)).collect();
-        // One queue may have gaps, because the others have all their messages from around its list.
-        if open.len() <= 1 && open.iter().all(|tail| tail.has_middle()) {
+        let glanced: Vec<Queue<'_>> = queues
+            .iter()
+            .map(|(additions, _)| Queue {
+                connection: additions.connection,
+                stream: additions.stream.clone(),
+            })
+            .collect();
+        // Most queues are proven by their first window, and are spared these requests.
+        let glancing = OptionFuture::from((rounds > WINDOW).then(|| glance(&glanced)));
+        let (instant, ()) = tokio::join!(biased; glancing, read_rounds(queues));
+        if has_common_window(queues)
+            || instant
+                .flatten()
+                .is_some_and(|jobs| has_read_all(queues, &jobs))
+        {
             let tails = queues.iter_mut().filter_map(|(_, tail)| tail.as_mut().ok());
             tails.for_each(|tail| tail.is_proven = true);
             break;
@@ -203,12 +235,41 @@ pub(crate) async fn follow_together(queues: &mut [(Additions<'_>, Result<Tail>)]
     debug!(rounds, queues = queues.len(), "followed the queues");
 }
 
+async fn read_rounds(queues: &mut [(Additions<'_>, Result<Tail>)]) {
+    let mut reads = Vec::new();
+    for (additions, result) in queues.iter_mut() {
+        reads.push(async move {
+            if let Ok(tail) = result
+                && let Err(error) = tail.read_round(additions).await
+            {
+                *result = Err(error);
+            }
+        });
+    }
+    let reads = futures_util::stream::iter(reads).buffer_unordered(PARALLEL);
+    reads.count().await;
+}
+
+/// One queue may have gaps, because the others have all their messages from around its list.
+fn has_common_window(queues: &[(Additions<'_>, Result<Tail>)]) -> bool {
+    let tails = queues.iter().filter_map(|(_, tail)| tail.as_ref().ok());
+    let open: Vec<&Tail> = tails.filter(|tail| !tail.is_complete(WINDOW)).collect();
+    open.len() <= 1 && open.iter().all(|tail| tail.has_middle())
+}
+
+fn has_read_all(queues: &[(Additions<'_>, Result<Tail>)], jobs: &[RangeInclusive<u64>]) -> bool {
+    queues.iter().zip(jobs).all(|((additions, tail), jobs)| {
+        tail.as_ref()
+            .is_ok_and(|tail| tail.has_read(jobs, additions))
+    })
+}
+
 impl Repair<'_> {
     /// Gives the result the messages that the stream had at one instant.
     pub(super) async fn follow_tail(&mut self, start: SnapshotStart<'_>) -> Result<()> {
         let mut tail = Tail::after(self.last_sequence);
         let (began, mut rounds) = (Instant::now(), 0);
-        while !tail.is_complete(1) && may_continue(rounds, began) {
+        while !tail.is_complete(1) && may_continue(rounds, MAX_ROUNDS, began) {
             tail.read_round(&mut self.additions).await?;
             rounds += 1;
         }
@@ -219,9 +280,7 @@ impl Repair<'_> {
         tail.is_proven = tail.is_complete(1);
         if !tail.is_proven && super::is_queue(&self.config) {
             self.reopen_jobs(start.consumers);
-            if !start.is_instant {
-                self.notes.push(String::from(SHORT_JOBS));
-            }
+            self.has_unread_jobs = !start.is_instant;
         }
         self.keep_lists(&tail, 1).await
     }
@@ -243,9 +302,6 @@ impl Repair<'_> {
 
     /// Gives the result the messages that its queue had while it was followed together with others.
     pub(crate) async fn add_tail(&mut self, tail: &Tail) -> Result<()> {
-        if !tail.is_proven && !tail.is_complete(WINDOW) {
-            self.notes.push(String::from(SHORT_JOBS));
-        }
         self.keep_lists(tail, WINDOW).await
     }
 
@@ -291,5 +347,10 @@ impl Repair<'_> {
     }
 }
 
-const SHORT_JOBS: &str = "some jobs were acknowledged before they could be read. A job that workers kept passing on this \
-                          fast during the whole backup can be missing; if you have such jobs, pause the workers and back up again";
+/// `queues` is a phrase such as "JOBS, RETRIES".
+pub(crate) fn describe_unread_jobs(queues: &str) -> String {
+    format!(
+        "the jobs of {queues} were finished faster than they could be read, so {JOBS_IN_TRANSIT}; pause the workers, or back up \
+         closer to the servers. If no worker publishes to a queue, back up with --allow jobs-in-transit"
+    )
+}

@@ -1,0 +1,174 @@
+//! Findings, and the list in which a command collects them.
+
+use std::fmt;
+
+use super::topic::{Kind, Topic};
+
+/// Something that a command has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// What it is about.
+    pub topic: Topic,
+    /// The stream that it concerns, as the output names it.
+    pub stream: Option<String>,
+    /// The sentence for the user.
+    pub text: String,
+}
+
+impl Finding {
+    /// Creates a finding that concerns no particular stream.
+    pub fn new(topic: Topic, text: impl Into<String>) -> Self {
+        Self {
+            topic,
+            stream: None,
+            text: text.into(),
+        }
+    }
+
+    /// Says which stream the finding concerns.
+    #[must_use]
+    pub fn of_stream(mut self, stream: &str) -> Self {
+        self.stream = Some(stream.to_owned());
+        self
+    }
+
+    /// Turns the finding of an account into one of its system, which names streams as `shop/ORDERS`.
+    #[must_use]
+    pub fn in_account(self, account: &str) -> Self {
+        Self {
+            topic: self.topic,
+            stream: self.stream.map(|stream| format!("{account}/{stream}")),
+            text: format!("account {account}: {}", self.text),
+        }
+    }
+
+    /// Returns the kind of its topic.
+    pub fn kind(&self) -> Kind {
+        self.topic.kind()
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+/// Findings, in the order in which they were found.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings(Vec<Finding>);
+
+impl Findings {
+    /// Adds a finding.
+    pub fn push(&mut self, finding: Finding) {
+        self.0.push(finding);
+    }
+
+    /// Adds a sentence about a topic.
+    pub fn add(&mut self, topic: Topic, text: impl Into<String>) {
+        self.push(Finding::new(topic, text));
+    }
+
+    /// Adds any number of sentences about one topic.
+    pub fn add_all(&mut self, topic: Topic, texts: impl IntoIterator<Item = impl Into<String>>) {
+        for text in texts {
+            self.add(topic, text);
+        }
+    }
+
+    /// Iterates over the findings.
+    pub fn iter(&self) -> std::slice::Iter<'_, Finding> {
+        self.0.iter()
+    }
+
+    /// Returns the first finding.
+    pub fn first(&self) -> Option<&Finding> {
+        self.0.first()
+    }
+
+    /// Whether nothing was found.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Whether the list has an equal finding.
+    pub fn contains(&self, finding: &Finding) -> bool {
+        self.0.contains(finding)
+    }
+
+    /// Whether a finding has this kind.
+    pub fn has(&self, kind: Kind) -> bool {
+        self.iter().any(|finding| finding.kind() == kind)
+    }
+
+    /// Returns the sentences of one kind.
+    pub fn texts(&self, kind: Kind) -> Vec<String> {
+        let of_kind = self.iter().filter(|finding| finding.kind() == kind);
+        of_kind.map(|finding| finding.text.clone()).collect()
+    }
+
+    /// Keeps only the findings for which `keep` is true.
+    pub fn retain(&mut self, keep: impl FnMut(&Finding) -> bool) {
+        self.0.retain(keep);
+    }
+
+    /// Says which stream all findings concern.
+    #[must_use]
+    pub fn of_stream(self, stream: &str) -> Self {
+        let findings = self.0.into_iter();
+        findings.map(|finding| finding.of_stream(stream)).collect()
+    }
+
+    /// Says which stream all findings concern, also in their sentences, so that they can join those of other streams.
+    #[must_use]
+    pub fn about_stream(self, stream: &str) -> Self {
+        self.of_stream(stream).prefixed(&format!("stream {stream}"))
+    }
+
+    /// Turns the findings of an account into those of its system.
+    #[must_use]
+    pub fn in_account(self, account: &str) -> Self {
+        self.into_iter()
+            .map(|finding| finding.in_account(account))
+            .collect()
+    }
+
+    /// Begins each sentence with a name, such as that of its stream in a list of several streams.
+    #[must_use]
+    pub fn prefixed(mut self, name: &str) -> Self {
+        for finding in &mut self.0 {
+            finding.text = format!("{name}: {}", finding.text);
+        }
+        self
+    }
+}
+
+impl Extend<Finding> for Findings {
+    fn extend<I: IntoIterator<Item = Finding>>(&mut self, findings: I) {
+        self.0.extend(findings);
+    }
+}
+
+impl FromIterator<Finding> for Findings {
+    fn from_iter<I: IntoIterator<Item = Finding>>(findings: I) -> Self {
+        Self(findings.into_iter().collect())
+    }
+}
+
+impl IntoIterator for Findings {
+    type Item = Finding;
+    type IntoIter = std::vec::IntoIter<Finding>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
+    }
+}
+
+impl<'a> IntoIterator for &'a Findings {
+    type Item = &'a Finding;
+    type IntoIter = std::slice::Iter<'a, Finding>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.iter()
+    }
+}

@@ -1,0 +1,13 @@
+//! What a command finds.
+//!
+//! Each finding has a [`Topic`], and the topic fixes its [`Kind`]. So the code that finds something can't choose how
+//! serious it is. The kinds alone decide the headline, the JSON and the exit code of a command.
+
+mod allowance;
+mod list;
+mod topic;
+pub mod topics;
+
+pub use allowance::{Allowance, Allowances};
+pub use list::{Finding, Findings};
+pub use topic::{Kind, Topic};

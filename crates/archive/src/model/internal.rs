@@ -1,0 +1,42 @@
+//! The API of this module, and what else the other crates of Lifeboat use.
+
+pub use super::NameFilter;
+pub use super::config::{Change, RetentionPolicy, consumer_differences, stream_differences};
+pub use super::consumer::{
+    ConsumerPosition, SequencePair, filter_patterns, filter_subjects, inactive_threshold,
+    is_durable, is_short_lived, starts_at_end,
+};
+pub use super::digest::Digest;
+pub use super::encoding::{decode_pem, decode_text};
+pub use super::identity::{Identity, Life, Origin, parse_time_ns};
+pub use super::message::{Fingerprint, StoredMessage};
+pub use super::name_filter::PLACEHOLDER_PREFIX;
+pub use super::retention::Retention;
+pub use super::size::{SizeUnits, parse_size};
+pub use super::subject::SubjectPattern;
+pub use super::system_filter::SystemFilter;
+pub use super::text::{count, did_you_mean, list_first, list_names, most_similar};
+pub use super::upstreams::{
+    copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,
+};
+
+pub mod config {
+    pub use crate::model::config::*;
+}
+
+pub mod continuity {
+    pub use crate::model::continuity::*;
+}
+
+pub mod effects {
+    pub use crate::model::effects::*;
+}
+
+pub mod finding {
+    pub use crate::model::finding::*;
+}
+
+/// Lets serde leave out a count of 0.
+pub fn is_zero(count: &u64) -> bool {
+    *count == 0
+}

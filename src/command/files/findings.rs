@@ -1,0 +1,75 @@
+//! Turns what a backup has recorded, and what a verification has seen, into findings.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::model::finding::{Finding, Findings, Topic};
+use lifeboat_archive::internal::offline::{AccountReport, SystemReport, VerifyReport, read_notes};
+use lifeboat_archive::internal::{Defects, Severity};
+
+/// Returns the notes that the backup of a stream, an account or a system has stored.
+pub(super) fn stored_remarks(backup: &Path) -> Findings {
+    findings_of(&[], &read_notes(backup))
+}
+
+/// Returns the notes of a stream's backup, and what it lacks.
+pub(super) fn of_backup(backup: &Path, stream: Option<&str>, missing: &[String]) -> Findings {
+    let findings = findings_of(missing, &read_notes(backup));
+    match stream {
+        Some(stream) => findings.of_stream(stream),
+        None => findings,
+    }
+}
+
+pub(super) fn of_stream_report(report: &VerifyReport) -> Findings {
+    let findings = of_defects(&report.defects);
+    match &report.stream {
+        Some(stream) => findings.about_stream(stream),
+        None => findings,
+    }
+}
+
+pub(super) fn of_account_report(report: &AccountReport) -> Findings {
+    let mut findings = of_defects(&report.defects);
+    findings.extend(report.streams.iter().flat_map(of_stream_report));
+    findings
+}
+
+pub(super) fn of_system_report(report: &SystemReport) -> Findings {
+    let mut findings = of_defects(&report.defects);
+    for (account, report) in &report.accounts {
+        for mut finding in of_account_report(report).prefixed(&format!("account {account}")) {
+            finding.stream = finding.stream.map(|stream| format!("{account}/{stream}"));
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+/// The report of a verification lists each defect, so one finding stands for all missing parts of a topic.
+fn of_defects(defects: &Defects) -> Findings {
+    // Damage also makes parts missing, and decides the exit code alone.
+    if defects.first_damage().is_some() {
+        return Findings::default();
+    }
+    let missing = defects
+        .kept()
+        .iter()
+        .filter(|defect| defect.severity == Severity::Missing);
+    let sentences: Vec<_> = missing.map(|defect| defect.detail.clone()).collect();
+    let mut by_topic = BTreeMap::<Topic, Vec<String>>::new();
+    for finding in findings_of(&sentences, &[]) {
+        by_topic
+            .entry(finding.topic)
+            .or_default()
+            .push(finding.text);
+    }
+    let summaries = by_topic
+        .into_iter()
+        .map(|(topic, texts)| match texts.len() - 1 {
+            0 => Finding::new(topic, &texts[0]),
+            more => Finding::new(topic, format!("{} (and {more} more)", texts[0])),
+        });
+    summaries.collect()
+}
