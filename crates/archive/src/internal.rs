@@ -37,6 +37,10 @@ pub mod offline {
     pub use crate::offline::internal::*;
 }
 
+pub mod protocol {
+    pub use crate::protocol::*;
+}
+
 pub mod release {
     pub use crate::release::*;
 }

@@ -32,6 +32,7 @@ mod message;
 mod message_archive;
 pub mod model;
 pub mod offline;
+mod protocol;
 mod read_callback;
 mod release;
 mod resync;

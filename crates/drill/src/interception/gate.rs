@@ -2,7 +2,7 @@
 
 use lifeboat_harness::{Cue, Passage};
 
-use crate::traffic::frames::{Frame, FrameReader, Message};
+use lifeboat_archive::internal::protocol::{Frame, FrameReader, Message};
 
 /// What happens to a message.
 pub(crate) enum Treatment {

@@ -8,8 +8,8 @@ use super::gate::{Gate, Treatment};
 use super::targets::Targets;
 use crate::history::{AppConsumer, AppDelivery, PublishOutcome};
 use crate::spec::MessageKind;
-use crate::traffic::frames::{Message, text};
 use crate::traffic::jetstream::{ACK_PREFIX, AckSubject, Response};
+use lifeboat_archive::internal::protocol::{Message, text};
 
 /// The most acknowledgements that wait for a confirmation. Beyond that, all are forgotten.
 const MAX_UNCONFIRMED: usize = 4096;

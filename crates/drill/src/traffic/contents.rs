@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use super::frames::{Message, text};
 use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::protocol::{Message, text};
 
 /// An ID has to be in this first part of a payload.
 const MAX_PAYLOAD_BYTES: usize = 256 << 10;

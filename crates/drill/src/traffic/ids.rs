@@ -54,7 +54,7 @@ pub(crate) fn words_of(bytes: &[u8]) -> impl Iterator<Item = String> {
     let words = bytes.split(|byte| !byte.is_ascii_alphanumeric() && !b"-_".contains(byte));
     words
         .filter(|word| word.len() >= MIN_WORD)
-        .map(super::frames::text)
+        .map(lifeboat_archive::internal::protocol::text)
 }
 
 #[cfg(test)]

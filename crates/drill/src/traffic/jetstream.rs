@@ -3,12 +3,12 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::frames::{Message, number, text};
 use crate::history::{
     AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, Denial,
     PubAck, PublishOutcome,
 };
 use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::protocol::{Message, number, text};
 
 /// The subject to which a delivery is acknowledged.
 pub(crate) struct AckSubject {

@@ -3,7 +3,6 @@
 //! Only the response shows that a request was a publish. It is therefore recorded then, with the time at which it was sent.
 
 mod contents;
-pub(crate) mod frames;
 mod ids;
 pub(crate) mod jetstream;
 mod publishes;

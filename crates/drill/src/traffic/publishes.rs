@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use super::frames::{Message, text};
 use crate::history::{AppEvent, AppPublish, AppRemoval, PublishOutcome};
 use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::protocol::{Message, text};
 
 /// Receives the events.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);

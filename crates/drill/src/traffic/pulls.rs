@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Map, Value};
 
-use super::frames::{Message, number, text};
 use crate::history::{AppConsumer, PullState};
 use crate::model::ConsumerRules;
+use lifeboat_archive::internal::protocol::{Message, number, text};
 
 /// Beyond this number of consumers, all are forgotten.
 const MAX_CONSUMERS: usize = 256;

@@ -5,13 +5,13 @@ use std::collections::hash_map::Entry;
 use std::collections::{HashMap, VecDeque};
 
 use super::contents::Contents;
-use super::frames::{FrameError, Message};
 use super::jetstream::{Purpose, Response, configured_stream, found_consumer, resumption};
 use super::publishes::{Batches, Publish, Sink};
 use super::pulls::Pulls;
 use crate::history::{
     AppConsumer, AppEvent, AppPublish, AppRemoval, AppReset, NO_RESPONDERS, PublishOutcome,
 };
+use lifeboat_archive::internal::protocol::{FrameError, Message};
 
 /// The most bytes of waiting requests.
 pub(super) const MAX_BYTES: usize = 64 << 20;

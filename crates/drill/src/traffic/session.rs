@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use serde::Deserialize;
 
-use super::frames::{Frame, FrameError, FrameReader, Message};
 use super::jetstream::{ACK_PREFIX, AckSubject, parse_denial};
 use super::publishes::Sink;
 use super::requests::Requests;
 use crate::history::{AppConsumer, AppEvent};
+use lifeboat_archive::internal::protocol::{Frame, FrameError, FrameReader, Message};
 
 /// The most subscriptions whose consumer is remembered. Those that end by a limit are never removed, so all are forgotten
 /// then. A delivery adds its subscription again.

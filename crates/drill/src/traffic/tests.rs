@@ -1,10 +1,10 @@
 //! Tests of the reader with written conversations, and with generated ones whose events are known.
 
-use super::frames::{MAX_LINE, MAX_MESSAGE};
 use super::requests::MAX_BYTES;
 use super::{Requests, Session};
 use crate::history::{AppEvent, PublishOutcome};
 use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::protocol::{MAX_LINE, MAX_MESSAGE};
 
 #[derive(Default)]
 struct Wire {

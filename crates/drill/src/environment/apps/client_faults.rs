@@ -12,7 +12,7 @@ use super::trap::{Aim, Effect, Trap};
 use crate::history::{AccountFact, AppEvent, Event, SENDER, ServiceFact};
 use crate::interception::{Candidate, Interceptor, Judge, Targets, Treatment};
 use crate::spec::{MessageKind, StreamSpec};
-use crate::traffic::frames::Message;
+use lifeboat_archive::internal::protocol::Message;
 
 #[derive(Default)]
 pub(crate) struct ClientFaults(Mutex<State>);

@@ -5,8 +5,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::history::{AppConsumer, AppDelivery};
-use crate::traffic::frames::Message;
 use crate::traffic::{IdSearch, words_of};
+use lifeboat_archive::internal::protocol::Message;
 
 /// The messages before the chosen one. They show which words all messages have.
 const LEAD_MESSAGES: usize = 2;

@@ -13,7 +13,7 @@ use super::poison::Poison;
 use crate::history::{AppConsumer, AppDelivery, AppEvent, CallFate};
 use crate::interception::{Candidate, Treatment};
 use crate::spec::MessageKind;
-use crate::traffic::frames::Message;
+use lifeboat_archive::internal::protocol::Message;
 
 /// Go's `database/sql` hides two closed connections from its caller. After this many, the work may succeed.
 const MAX_FAILED_CALLS: u64 = 3;

@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use crate::access::Access;
 use crate::history::{Clue, Denial};
-use crate::traffic::frames::{Frame, FrameReader, Message};
 use crate::traffic::jetstream::parse_denial;
+use lifeboat_archive::internal::protocol::{Frame, FrameReader, Message};
 
 const MAX_CLUES: usize = 100;
 /// How long the response to a restore request is held back.

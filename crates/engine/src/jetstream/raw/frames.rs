@@ -2,13 +2,10 @@
 
 use std::io;
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
+use lifeboat_archive::internal::protocol::{self, Parsed, text};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-/// The longest line: the greeting of a server in a large cluster.
-const MAX_LINE: usize = 256 << 10;
-/// More than the highest `max_payload`.
-const MAX_MESSAGE: usize = 65 << 20;
 const READ_BYTES: usize = 128 << 10;
 
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -64,37 +61,23 @@ impl Socket {
 
 /// Removes the first frame from a buffer, if it is complete.
 fn take_frame(buffer: &mut BytesMut) -> io::Result<Option<Frame>> {
-    let invalid = || io::Error::other("the server has sent an invalid line");
-    let Some(end) = buffer.iter().position(|byte| *byte == b'\n') else {
-        return (buffer.len() <= MAX_LINE)
-            .then_some(None)
-            .ok_or_else(invalid);
-    };
-    let line = String::from_utf8_lossy(&buffer[..end]);
-    let (subject, sizes) = match Vec::from_iter(line.split_ascii_whitespace())[..] {
-        ["HMSG", subject, .., headers, total] => (subject.to_owned(), [headers, total]),
-        ["MSG", subject, .., total] => (subject.to_owned(), ["0", total]),
-        _ => {
-            let line = line.trim_end().to_owned();
-            buffer.advance(end + 1);
-            return Ok(Some(Frame::Line(line)));
-        }
-    };
-    let (headers, total) = match sizes.map(str::parse::<usize>) {
-        [Ok(headers), Ok(total @ ..=MAX_MESSAGE)] if headers <= total => (headers, total),
-        _ => return Err(invalid()),
-    };
-    if buffer.len() < end + 1 + total + 2 {
+    let Parsed::Complete(frame, length) = protocol::parse(buffer).map_err(io::Error::other)? else {
         return Ok(None);
-    }
-    buffer.advance(end + 1);
-    let mut payload = buffer.split_to(total).freeze();
-    buffer.advance(2);
-    let headers = payload.split_to(headers);
-    Ok(Some(Frame::Message(
-        subject,
-        RawMessage { headers, payload },
-    )))
+    };
+    let protocol::Frame::Message(message) = frame else {
+        let line = text(buffer.split_to(length).trim_ascii_end());
+        return Ok(Some(Frame::Line(line)));
+    };
+    let subject = text(message.subject);
+    let payload_end = length - b"\r\n".len();
+    let payload_start = payload_end - message.payload.len();
+    let headers_start = payload_start - message.headers.len();
+    let bytes = buffer.split_to(length).freeze();
+    let message = RawMessage {
+        headers: bytes.slice(headers_start..payload_start),
+        payload: bytes.slice(payload_start..payload_end),
+    };
+    Ok(Some(Frame::Message(subject, message)))
 }
 
 #[cfg(test)]
@@ -115,7 +98,7 @@ mod tests {
 
     #[test]
     fn impossible_sizes_are_errors() {
-        let endless = "x".repeat(MAX_LINE + 1);
+        let endless = "x".repeat(protocol::MAX_LINE + 1);
         for text in [
             "HMSG a 1 9 8\r\n",
             "MSG a 1 -1\r\n",

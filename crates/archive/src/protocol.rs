@@ -1,15 +1,15 @@
 //! Splits one direction of a NATS client connection into its operations.
 
 /// The longest control line. Servers allow 4 KiB by default, and send long `INFO` lines.
-pub(super) const MAX_LINE: usize = 256 << 10;
+pub const MAX_LINE: usize = 256 << 10;
 /// The largest message. Servers accept no more, unless their `max_pending` is raised.
-pub(super) const MAX_MESSAGE: usize = 65 << 20;
+pub const MAX_MESSAGE: usize = 65 << 20;
 /// A larger buffer is freed once it is empty.
 const KEPT_BUFFER: usize = 1 << 20;
 
 /// An operation of the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Frame<'a> {
+pub enum Frame<'a> {
     /// `PUB`, `HPUB`, `MSG` or `HMSG`.
     Message(Message<'a>),
     /// `INFO`, with its JSON.
@@ -26,19 +26,20 @@ pub(crate) enum Frame<'a> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Message<'a> {
-    pub(crate) subject: &'a [u8],
+pub struct Message<'a> {
+    pub subject: &'a [u8],
     /// Empty for a message of the client.
-    pub(crate) subscription: &'a [u8],
-    pub(crate) reply: Option<&'a [u8]>,
-    pub(crate) headers: &'a [u8],
-    pub(crate) payload: &'a [u8],
+    pub subscription: &'a [u8],
+    pub reply: Option<&'a [u8]>,
+    pub headers: &'a [u8],
+    pub payload: &'a [u8],
 }
 
 /// Why the bytes can't be read. It never quotes them, because they can contain secrets.
-pub(crate) type FrameError = &'static str;
+pub type FrameError = &'static str;
 
-enum Parsed<'a> {
+/// What some bytes begin with.
+pub enum Parsed<'a> {
     /// A frame and its length.
     Complete(Frame<'a>, usize),
     /// The line has not ended.
@@ -49,7 +50,7 @@ enum Parsed<'a> {
 
 /// Reads operations from bytes that arrive in arbitrary pieces. It keeps at most one incomplete operation.
 #[derive(Debug, Default)]
-pub(crate) struct FrameReader {
+pub struct FrameReader {
     partial: Vec<u8>,
     /// The length of the incomplete operation, once its line has ended.
     length: Option<usize>,
@@ -57,7 +58,7 @@ pub(crate) struct FrameReader {
 
 impl FrameReader {
     /// Passes each operation that `bytes` completes to `visit`, with its length. After an error, the reader is unusable.
-    pub(crate) fn read(
+    pub fn read(
         &mut self,
         mut bytes: &[u8],
         mut visit: impl FnMut(Frame<'_>, usize) -> Result<(), FrameError>,
@@ -113,13 +114,15 @@ fn line_length(bytes: &[u8]) -> Option<usize> {
     memchr::memchr(b'\n', bytes).map(|end| end + 1)
 }
 
-fn parse(bytes: &[u8]) -> Result<Parsed<'_>, FrameError> {
-    let Some(length) = line_length(bytes) else {
-        return Ok(Parsed::PartialLine);
-    };
-    if length > MAX_LINE {
+/// Parses the first operation.
+pub fn parse(bytes: &[u8]) -> Result<Parsed<'_>, FrameError> {
+    let length = line_length(bytes);
+    if length.unwrap_or(bytes.len()) > MAX_LINE {
         return Err(LONG_LINE);
     }
+    let Some(length) = length else {
+        return Ok(Parsed::PartialLine);
+    };
     let line = bytes[..length].trim_ascii();
     let name_length = line.iter().take_while(|byte| !b" \t{".contains(byte));
     let (name, arguments) = line.split_at(name_length.count());
@@ -195,30 +198,30 @@ fn parse_message<'a>(
     Ok(Parsed::Complete(Frame::Message(message), end))
 }
 
-pub(super) fn number<T: std::str::FromStr>(digits: &[u8]) -> Option<T> {
+pub fn number<T: std::str::FromStr>(digits: &[u8]) -> Option<T> {
     std::str::from_utf8(digits).ok()?.parse().ok()
 }
 
-pub(crate) fn text(bytes: &[u8]) -> String {
+pub fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 impl<'a> Message<'a> {
     /// The value of a header. Servers compare names exactly.
-    pub(crate) fn header(&self, name: &str) -> Option<&'a [u8]> {
+    pub fn header(&self, name: &str) -> Option<&'a [u8]> {
         let mut lines = self.headers.split(|byte| *byte == b'\n');
         let value = lines.find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b":"));
         value.map(<[u8]>::trim_ascii)
     }
 
-    pub(super) fn has_header_in_any_case(&self, name: &str) -> bool {
+    pub fn has_header_in_any_case(&self, name: &str) -> bool {
         let lines = self.headers.split(|byte| *byte == b'\n');
         let mut names = lines.filter_map(|line| line.split(|byte| *byte == b':').next());
         names.any(|header| header.eq_ignore_ascii_case(name.as_bytes()))
     }
 
     /// Whether the server reports that no client or stream received a request.
-    pub(crate) fn has_no_responders(&self) -> bool {
+    pub fn has_no_responders(&self) -> bool {
         self.headers.starts_with(b"NATS/1.0 503")
     }
 }
