@@ -5,10 +5,10 @@
 
 mod machine;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 
 use self::machine::{CpuTimes, cores, free_memory_mib};
 use crate::scenario::Scenario;
@@ -141,7 +141,7 @@ pub(crate) struct Permit<'a> {
 
 impl Drop for Permit<'_> {
     fn drop(&mut self) {
-        let running = &mut self.pool.usage().running;
+        let running = &mut self.pool.usage.lock().running;
         if let Some(index) = running.iter().position(|cost| *cost == self.cost) {
             running.swap_remove(index);
         }
@@ -191,7 +191,7 @@ impl ResourcePool {
     }
 
     fn try_reserve(&self, cost: ResourceCost) -> bool {
-        let Usage { running, limit } = &mut *self.usage();
+        let Usage { running, limit } = &mut *self.usage.lock();
         let total = |of: fn(&ResourceCost) -> usize| {
             running
                 .iter()
@@ -211,10 +211,6 @@ impl ResourcePool {
             running.push(cost);
         }
         fits
-    }
-
-    fn usage(&self) -> MutexGuard<'_, Usage> {
-        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

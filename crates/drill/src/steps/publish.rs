@@ -1,10 +1,11 @@
 //! Publishes messages in addition to the workload.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::prelude::*;
@@ -232,7 +233,7 @@ async fn publish_again(
         )));
     }
     if !is_in_time {
-        let last = last_error.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = last_error.lock();
         return Err(not_run(format!(
             "{answered} of {messages} messages were answered within {WITHIN:?}; last seen: {last}"
         )));
@@ -264,7 +265,7 @@ async fn publish_until_answered(
             match client.publish(message, ANSWER_WITHIN).await {
                 Ok(acknowledged) => return acknowledged.duplicate,
                 Err(error) => {
-                    *last_error.lock().unwrap_or_else(PoisonError::into_inner) = error.to_string();
+                    *last_error.lock() = error.to_string();
                 }
             }
         }

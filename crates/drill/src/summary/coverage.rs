@@ -46,7 +46,7 @@ pub(super) fn worst_first(result: TestResult) -> u8 {
 
 /// Returns what was not checked, unless a finding says so.
 pub fn unchecked(run: &Run) -> Vec<String> {
-    let mut parts = Vec::from_iter(&run.coverage);
+    let mut parts: Vec<_> = run.coverage.iter().collect();
     parts.sort_by_key(|part| worst_first(part.result));
     let gaps =
         (parts.iter()).flat_map(|part| part.unchecked.iter().map(move |text| (&part.name, text)));

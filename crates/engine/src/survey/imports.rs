@@ -142,10 +142,11 @@ pub(crate) async fn find_imports(
     let own_apis = [String::from("$JS.API"), format!("$JS.{}.API", call.domain)];
     let found = upstreams.into_iter().filter_map(|(api, stream)| {
         let mut imports = detail["imports"].as_array().into_iter().flatten();
-        let exporter = match own_apis.iter().any(|own| own == api) {
-            true => account,
-            false => imports.find(|one| is_import_of(one, api, stream, &own_apis))?["account"]
-                .as_str()?,
+        let exporter = if own_apis.iter().any(|own_api| own_api == api) {
+            account
+        } else {
+            let import = imports.find(|import| is_import_of(import, api, stream, &own_apis))?;
+            import["account"].as_str()?
         };
         let mut import = ImportedStream::default();
         (import.api, import.stream, import.account) = (api.into(), stream.into(), exporter.into());

@@ -245,7 +245,7 @@ impl Logins {
         system: &SystemConnection,
         mut users: Vec<&Candidate>,
     ) -> Result<(String, Session), (Option<String>, String)> {
-        users.sort_by_key(|one| (!self.open.lock().contains_key(&one.label), one.rank));
+        users.sort_by_key(|user| (!self.open.lock().contains_key(&user.label), user.rank));
         let (mut reasons, mut chosen) = (Vec::new(), None::<(Access, _, _, _)>);
         for user in users.iter().take(MAX_ATTEMPTS) {
             let known = self

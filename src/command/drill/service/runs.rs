@@ -87,7 +87,7 @@ impl ServiceRunner<'_> {
             let row = tokio::select! {
                 row = running.next() => row,
                 () = pause_for(PROGRESS_INTERVAL), if self.shows_progress => {
-                    let names = Vec::from_iter(unfinished.lock().iter().map(|drill| drill.name()));
+                    let names: Vec<_> = unfinished.lock().iter().map(|drill| drill.name()).collect();
                     ui::status(&format!("waiting for {}", names.join(", ")));
                     continue;
                 }

@@ -107,9 +107,10 @@ pub(crate) async fn has_copied_all(
     };
     let has_only_copies = Routing::of(config).is_identity() && !config.contains_key("subjects");
     for upstream in upstreams(config) {
-        let lag = match has_only_copies {
-            true => find_lag(connection, own, ">", upstream, ">").await,
-            false => reported_lag(connection, name, upstream).await,
+        let lag = if has_only_copies {
+            find_lag(connection, own, ">", upstream, ">").await
+        } else {
+            reported_lag(connection, name, upstream).await
         };
         match lag {
             Ok(None) => {}

@@ -154,7 +154,7 @@ impl Holdings {
         let manifest = files.manifest.as_ref().unwrap_or(&unsealed);
         self.late_sequences = Some(manifest.late_sequences);
         let archived = (manifest.consumers.iter())
-            .filter(|one| !manifest.temporary_consumers.contains(&one.name))
+            .filter(|consumer| !manifest.temporary_consumers.contains(&consumer.name))
             .map(|one| (&one.name, (one.delivered, one.ack_floor)));
         let saved = files
             .saved_consumers
