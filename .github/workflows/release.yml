@@ -53,7 +53,6 @@ jobs:
           bin: lifeboat
           target: ${{ matrix.target }}
           build-tool: cargo
-          profile: dist
           checksum: sha256
           token: ${{ github.token }}
 
