@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::document::{DocumentError, read_document};
 use super::staging::Staging;
+use crate::model::config::StreamConfig;
 use crate::model::{SequencePair, count, is_short_lived};
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 
@@ -73,8 +74,17 @@ impl SavedConsumer {
     ///
     /// Suppose that messages 1 to 3 are pending, a purge removes 2, and a client acknowledges 3. The server then reports an ack floor
     /// of 3, and one outstanding acknowledgement. Nothing shows that it is message 1.
-    pub fn describe_skipped(&self) -> Option<String> {
-        let after_floor = self.delivered.stream.saturating_sub(self.ack_floor.stream);
+    ///
+    /// The leader of a replicated consumer reports the replicated position, but also counts the deliveries after it. These can
+    /// reach up to the last sequence of the stream.
+    pub fn describe_skipped(&self, stream: StreamConfig<'_>, last_sequence: u64) -> Option<String> {
+        let replicas = self.config.get("num_replicas").and_then(Value::as_u64);
+        let last_pending = if stream.replicas() > 1 && replicas != Some(1) {
+            last_sequence.max(self.delivered.stream)
+        } else {
+            self.delivered.stream
+        };
+        let after_floor = last_pending.saturating_sub(self.ack_floor.stream);
         let skipped = self.num_ack_pending.saturating_sub(after_floor);
         (skipped > 0 && !is_short_lived(&self.config)).then(|| {
             format!(
@@ -164,4 +174,40 @@ pub(super) fn describe_missing(missing: &[String], saved: &[SavedConsumer]) -> V
     let lost = missing.iter().filter(|name| !is_saved(name));
     lost.map(|name| format!("consumer {name} had no leader and could not be saved"))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The consumer reports position 10 and two outstanding acknowledgements.
+    fn is_skipping(stream_replicas: u64, consumer_replicas: u64, last_sequence: u64) -> bool {
+        let replicas = |number| Map::from_iter([(String::from("num_replicas"), json!(number))]);
+        let position = SequencePair {
+            consumer: 10,
+            stream: 10,
+        };
+        let mut config = replicas(consumer_replicas);
+        config.insert(String::from("durable_name"), json!("worker"));
+        let consumer = SavedConsumer {
+            name: String::from("worker"),
+            reason: SaveReason::Advanced,
+            created: None,
+            config,
+            delivered: position,
+            ack_floor: position,
+            num_ack_pending: 2,
+        };
+        let stream = replicas(stream_replicas);
+        let skipped = consumer.describe_skipped(StreamConfig::of(&stream), last_sequence);
+        skipped.is_some()
+    }
+
+    #[test]
+    fn deliveries_that_were_not_replicated_yet_are_not_skipped() {
+        assert!(!is_skipping(3, 0, 12));
+        assert!(is_skipping(3, 0, 11));
+        assert!(is_skipping(3, 1, 12));
+        assert!(is_skipping(1, 0, 12));
+    }
 }

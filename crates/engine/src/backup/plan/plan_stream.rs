@@ -27,7 +27,6 @@ use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::offline::SavedConsumer;
 use lifeboat_archive::internal::offline::raise_size_limit;
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
@@ -212,15 +211,18 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
     );
     findings.extend(findings_of(&backup.missing, &notes_of(backup)));
     let reports = backup.files.saved_consumers.iter();
+    let last_sequence = backup.scan.last_sequence;
     findings.add_all(
         topics::SKIPPED_MESSAGES,
-        reports.filter_map(SavedConsumer::describe_skipped),
+        reports.filter_map(|report| {
+            report.describe_skipped(StreamConfig::of(original), last_sequence)
+        }),
     );
     Ok(RestorePlan {
         findings,
         allowances: options.allowances.clone(),
         messages,
-        last_sequence: backup.scan.last_sequence,
+        last_sequence,
         bytes,
         ..RestorePlan::new(stream, config)
     })
