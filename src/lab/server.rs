@@ -91,12 +91,17 @@ pub(crate) async fn serve(
             () = stop => Ok(Response::Discarded),
         }
     };
+    let start = async {
+        let access = server.report_progress(responses, &starting).await;
+        server.write_contexts(directory, &access);
+        server.report_status(starting).await;
+        server.update_contexts(directory, access).await
+    };
     let mut clients = JoinSet::new();
     let outcome = tokio::select! {
         outcome = work => outcome,
         never = server.accept(&listener, &mut clients) => never,
-        never = server.report_start(responses, starting, directory) => never,
-        never = server.update_contexts(directory) => never,
+        never = start => never,
         () = server.sample_while_reachable(directory) => Ok(Response::Discarded),
     };
     let last = match &outcome {
@@ -139,13 +144,12 @@ impl Server {
         }
     }
 
-    /// Sends the progress until the lab is ready, then its status.
-    async fn report_start(
+    /// Sends the progress until the lab is ready.
+    async fn report_progress(
         &self,
         mut responses: broadcast::Receiver<Response>,
-        starting: mpsc::UnboundedSender<Response>,
-        directory: &RuntimeDir,
-    ) -> ! {
+        starting: &mpsc::UnboundedSender<Response>,
+    ) -> LabAccess {
         let mut state = self.state.clone();
         loop {
             tokio::select! {
@@ -153,12 +157,15 @@ impl Server {
                     let _sent = starting.send(response);
                 },
                 Ok(()) = state.changed() => {
-                    if state.borrow_and_update().access.is_some() {
-                        break;
+                    if let Some(access) = &state.borrow_and_update().access {
+                        return access.clone();
                     }
                 }
             }
         }
+    }
+
+    async fn report_status(&self, starting: mpsc::UnboundedSender<Response>) {
         // Without an observation the status would be empty.
         let observed = until(OBSERVED_WITHIN, || async {
             if self.events.has_observation() {
@@ -169,13 +176,9 @@ impl Server {
         });
         let _observed = observed.await;
         if let Some(status) = self.events.status(&self.info) {
-            // The status names the contexts, and `update_contexts` may not have had its turn.
-            self.write_contexts(directory, &status.access);
             let status = Box::new(status);
             let _sent = starting.send(Response::Status { status });
         }
-        drop(starting);
-        std::future::pending().await
     }
 
     /// Samples the throughput until the socket is deleted, for example by a cleanup of temporary files. No command
@@ -192,14 +195,13 @@ impl Server {
     }
 
     /// Updates the contexts for the `nats` CLI when nodes are added or another cluster takes over.
-    async fn update_contexts(&self, directory: &RuntimeDir) -> ! {
+    async fn update_contexts(&self, directory: &RuntimeDir, mut written: LabAccess) -> ! {
         let mut state = self.state.clone();
-        let mut written = None;
         while state.changed().await.is_ok() {
             let access = state.borrow_and_update().access.clone();
-            if let Some(access) = access.filter(|access| written.as_ref() != Some(access)) {
+            if let Some(access) = access.filter(|access| *access != written) {
                 self.write_contexts(directory, &access);
-                written = Some(access);
+                written = access;
             }
         }
         std::future::pending().await
