@@ -446,12 +446,20 @@ fn an_old_matrix_is_summarized(#[values(FIRST, SECOND)] release: &str) {
         "reason",
         "artifacts",
         "about",
+        "drill_digest",
     ];
     expect_keys(
         &read_json(&sample(SECOND, "matrix/matrix.json")),
         &output,
         &varying,
         release,
+    );
+    // The releases computed different digests. Each run keeps the one that it has stored.
+    let lines = read(&sample(release, "matrix/results.jsonl"));
+    let first: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
+    assert_eq!(
+        output["rows"][0]["cells"]["2.15.1"]["drill_digest"],
+        first["scenario_digest"]
     );
 
     let merged = lifeboat.home.path().join("merged/matrix.json");
