@@ -46,15 +46,18 @@ pub(crate) fn warn_of_host_tools(setup: &Setup) -> BTreeSet<String> {
 fn describe_call(command: &CommandSpec, tool: &str, word: &str) -> String {
     let has_no_kubeconfig = command.host_tools != HostTools::Run
         || command.text.trim_start().starts_with(NO_KUBERNETES);
-    match command.host_tools {
-        HostTools::Skip if word == tool => String::from("this drill skips"),
-        HostTools::Refuse if word == tool => format!("this drill refuses; {REMEDY}"),
-        _ if has_no_kubeconfig && ["kubectl", "helm"].contains(&tool) => {
-            String::from("has no cluster in this drill; remove that call")
-        }
-        HostTools::Skip | HostTools::Refuse => String::from(
+    let host_tools = command.host_tools;
+    if host_tools == HostTools::Skip && word == tool {
+        String::from("this drill skips")
+    } else if host_tools == HostTools::Refuse && word == tool {
+        format!("this drill refuses; {REMEDY}")
+    } else if has_no_kubeconfig && ["kubectl", "helm"].contains(&tool) {
+        String::from("has no cluster in this drill; remove that call")
+    } else if host_tools == HostTools::Run {
+        format!("reaches your own servers, not this drill; {REMEDY}")
+    } else {
+        String::from(
             "can reach your own servers, because it is called by its path; remove that path",
-        ),
-        HostTools::Run => format!("reaches your own servers, not this drill; {REMEDY}"),
+        )
     }
 }

@@ -1,6 +1,5 @@
 //! The methods of `RunningDrill`: `kill(node)`, and `kill_with(node, options)` if the step has optional fields.
 
-use std::collections::BTreeMap;
 use std::slice;
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
@@ -22,14 +21,16 @@ const ABOUT: &str = "The optional fields of steps, for methods such as [`Running
 const HEAD: &str = r#"
 use std::time::Duration;
 
-use serde::Serialize;
-
 use super::error::Result;
 use super::node::Node;
 use super::running::RunningDrill;
 use super::step_fields::Fields;
 use super::stream::Setting;
 use crate::spec::Fault;
+
+pub use crate::environment::ClientKind as WorkloadPart;
+pub use crate::spec::{ExistingStream as IfExists, HostTools, MessageKind};
+pub use crate::steps::{Corruption, Direction, Key, Part as StorePart};
 "#;
 
 pub(super) fn file(methods: &[Method]) -> String {
@@ -47,21 +48,12 @@ pub(super) fn file(methods: &[Method]) -> String {
         })
         .collect();
 
-    let mut choices = BTreeMap::new();
     for method in methods {
         let options = method.options_with_more_nodes();
         if !options.is_empty() {
             items.push(options_type(method, &options_name(method), &options));
         }
-        for parameter in method.required.iter().chain(&options) {
-            if let Kind::Choice(words) = &parameter.kind {
-                choices.insert(choice_name(parameter), words.clone());
-            }
-        }
     }
-    // The crate has this one already.
-    choices.remove("Fault");
-    items.extend(choices.iter().map(|(name, words)| choice_type(name, words)));
     format!("//! {ABOUT}\n\n// {NOTICE}\n{HEAD}\n{}", items.join("\n"))
 }
 
@@ -85,17 +77,6 @@ fn choice_name(parameter: &Parameter) -> String {
         key => key,
     };
     pascal_case(name)
-}
-
-fn choice_type(name: &str, words: &[String]) -> String {
-    let variant = |word: &String| {
-        let variant = pascal_case(&word.replace([' ', '-', '.'], "_"));
-        format!("    /// `{word}`\n    #[serde(rename = {word:?})]\n    {variant},\n")
-    };
-    format!(
-        "/// A choice in a step.\n#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]\n#[non_exhaustive]\npub enum {name} {{\n{}}}\n",
-        words.iter().map(variant).collect::<String>()
-    )
 }
 
 fn function(method: &Method, options_type: Option<&str>) -> String {

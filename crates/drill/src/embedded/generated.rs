@@ -4,14 +4,16 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
 use super::error::Result;
 use super::node::Node;
 use super::running::RunningDrill;
 use super::step_fields::Fields;
 use super::stream::Setting;
 use crate::spec::Fault;
+
+pub use crate::environment::ClientKind as WorkloadPart;
+pub use crate::spec::{ExistingStream as IfExists, HostTools, MessageKind};
+pub use crate::steps::{Corruption, Direction, Key, Part as StorePart};
 
 /// # Messages, scripts and applications
 ///
@@ -3394,175 +3396,4 @@ impl ExpectExitOptions {
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
     }
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum Corruption {
-    /// `flip`
-    #[serde(rename = "flip")]
-    Flip,
-    /// `truncate`
-    #[serde(rename = "truncate")]
-    Truncate,
-    /// `tear`
-    #[serde(rename = "tear")]
-    Tear,
-    /// `empty`
-    #[serde(rename = "empty")]
-    Empty,
-    /// `overflow`
-    #[serde(rename = "overflow")]
-    Overflow,
-    /// `remove`
-    #[serde(rename = "remove")]
-    Remove,
-    /// `create`
-    #[serde(rename = "create")]
-    Create,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum Direction {
-    /// `both`
-    #[serde(rename = "both")]
-    Both,
-    /// `out`
-    #[serde(rename = "out")]
-    Out,
-    /// `in`
-    #[serde(rename = "in")]
-    In,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum HostTools {
-    /// `run`
-    #[serde(rename = "run")]
-    Run,
-    /// `refuse`
-    #[serde(rename = "refuse")]
-    Refuse,
-    /// `skip`
-    #[serde(rename = "skip")]
-    Skip,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum IfExists {
-    /// `fail`
-    #[serde(rename = "fail")]
-    Fail,
-    /// `skip`
-    #[serde(rename = "skip")]
-    Skip,
-    /// `replace`
-    #[serde(rename = "replace")]
-    Replace,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum Key {
-    /// `own`
-    #[serde(rename = "own")]
-    Own,
-    /// `another`
-    #[serde(rename = "another")]
-    Another,
-    /// `none`
-    #[serde(rename = "none")]
-    None,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum MessageKind {
-    /// `publish`
-    #[serde(rename = "publish")]
-    Publish,
-    /// `acknowledgement`
-    #[serde(rename = "acknowledgement")]
-    Acknowledgement,
-    /// `delivery`
-    #[serde(rename = "delivery")]
-    Delivery,
-    /// `worker-acknowledgement`
-    #[serde(rename = "worker-acknowledgement")]
-    WorkerAcknowledgement,
-    /// `confirmation`
-    #[serde(rename = "confirmation")]
-    Confirmation,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum StorePart {
-    /// `first block`
-    #[serde(rename = "first block")]
-    FirstBlock,
-    /// `last block`
-    #[serde(rename = "last block")]
-    LastBlock,
-    /// `next block`
-    #[serde(rename = "next block")]
-    NextBlock,
-    /// `header length`
-    #[serde(rename = "header length")]
-    HeaderLength,
-    /// `index`
-    #[serde(rename = "index")]
-    Index,
-    /// `messages`
-    #[serde(rename = "messages")]
-    Messages,
-    /// `consumers`
-    #[serde(rename = "consumers")]
-    Consumers,
-    /// `configuration`
-    #[serde(rename = "configuration")]
-    Configuration,
-    /// `meta group`
-    #[serde(rename = "meta group")]
-    MetaGroup,
-    /// `meta log`
-    #[serde(rename = "meta log")]
-    MetaLog,
-    /// `meta snapshot`
-    #[serde(rename = "meta snapshot")]
-    MetaSnapshot,
-    /// `raft log`
-    #[serde(rename = "raft log")]
-    RaftLog,
-    /// `raft snapshot`
-    #[serde(rename = "raft snapshot")]
-    RaftSnapshot,
-    /// `consumer raft logs`
-    #[serde(rename = "consumer raft logs")]
-    ConsumerRaftLogs,
-    /// `consumer raft snapshots`
-    #[serde(rename = "consumer raft snapshots")]
-    ConsumerRaftSnapshots,
-}
-
-/// A choice in a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub enum WorkloadPart {
-    /// `publishers`
-    #[serde(rename = "publishers")]
-    Publishers,
-    /// `consumers`
-    #[serde(rename = "consumers")]
-    Consumers,
 }

@@ -79,8 +79,9 @@ pub(crate) use state::{FaultSettings, NamedBackup};
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
 pub(crate) use stream_creation::{create_if_missing, create_stream, create_streams};
 pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
+pub use workload::ClientKind;
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{
-    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientKind, ClientSet, Clients, MAX_REPUBLISHED, Publisher,
-    RETRY_DELAY, Recorder, RunningWorkload, connect, connect_as,
+    ANSWER_WITHIN, BULK_IN_FLIGHT, ClientSet, Clients, MAX_REPUBLISHED, Publisher, RETRY_DELAY,
+    Recorder, RunningWorkload, connect, connect_as,
 };

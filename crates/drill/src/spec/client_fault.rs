@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 /// A message between an application and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum MessageKind {
+#[non_exhaustive]
+pub enum MessageKind {
     /// A message to a stream
     Publish,
     /// The stream's acknowledgement of a publish

@@ -1,7 +1,7 @@
 //! What a scenario says about the command of a step.
 
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// The tools that manage the user's own servers. A Kubernetes drill points the first two at its namespace.
 const HOST_TOOLS: [&str; 9] = [
@@ -17,8 +17,9 @@ const HOST_TOOLS: [&str; 9] = [
 ];
 
 /// What happens when a command calls a tool that reaches your own servers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum HostTools {
     /// The tool runs.
     Run,

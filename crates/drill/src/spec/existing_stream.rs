@@ -4,12 +4,13 @@ use std::fmt;
 
 use lifeboat_engine::internal::backup::IfExists;
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// What a restore does with a stream that exists.
-#[derive(Debug, Clone, Copy, Default, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ExistingStream {
+#[non_exhaustive]
+pub enum ExistingStream {
     /// Fail
     #[default]
     Fail,

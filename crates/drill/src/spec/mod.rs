@@ -30,7 +30,7 @@ mod workload;
 
 pub(crate) use app::{AppSpec, AppTable, check_command};
 pub(crate) use at::{At, Result, SpecError};
-pub(crate) use client_fault::MessageKind;
+pub use client_fault::MessageKind;
 pub use client_fault::{FAULTS, Fault, SERVICE_FAULTS};
 pub(crate) use cluster::{ClusterSpec, ClusterTable};
 pub use cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
@@ -44,7 +44,7 @@ pub(crate) use contexts::{ContextEntry, ContextTable, ContextTarget, resolve_con
 pub(crate) use definitions::{DEFINITIONS_COPY, Definitions, Paths};
 pub use dependency::Dependency;
 pub use diagnostic::Diagnostic;
-pub(crate) use existing_stream::ExistingStream;
+pub use existing_stream::ExistingStream;
 pub(crate) use expect::{ExpectTable, Expectations};
 pub(crate) use message_form::MessageForm;
 pub(crate) use node_selector::{NodeSelector, Nodes};

@@ -6,6 +6,8 @@ mod raft_groups;
 
 use lifeboat_harness::NodeState;
 
+use serde::Serialize;
+
 use super::prelude::*;
 
 /// Corrupt files on the disk of a stopped node
@@ -23,8 +25,9 @@ pub struct Corrupt {
 }
 
 /// Part of a store.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
-enum Part {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum Part {
     /// The block with the oldest messages
     #[serde(rename = "first block")]
     FirstBlock,
@@ -100,9 +103,10 @@ impl Part {
 }
 
 /// What happens to a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum Corruption {
+#[non_exhaustive]
+pub enum Corruption {
     /// Flip a bit
     Flip,
     /// Remove the last third

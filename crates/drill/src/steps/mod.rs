@@ -13,7 +13,10 @@ use serde_json::Value;
 use crate::environment::{DrillContext, Outcome};
 use crate::spec::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
 
+pub use corrupt::{Corruption, Part};
 pub use exec::NO_KUBERNETES;
+pub use partition::Direction;
+pub use rekey::Key;
 
 pub(crate) const NEEDS_REPOSITORY: &str =
     "`start_backups` and `export_point` need the feature `repository` of the crate lifeboat-drill";

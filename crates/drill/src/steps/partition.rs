@@ -2,6 +2,8 @@
 
 use lifeboat_harness::Capability;
 
+use serde::Serialize;
+
 use super::prelude::*;
 
 /// Partition the network between nodes: packets are dropped silently
@@ -24,9 +26,10 @@ pub struct Partition {
 }
 
 /// The direction in which packets are dropped.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum Direction {
+#[non_exhaustive]
+pub enum Direction {
     #[default]
     Both,
     Out,

@@ -1,5 +1,7 @@
 //! Changes the encryption key of stopped nodes.
 
+use serde::Serialize;
+
 use super::prelude::*;
 use crate::environment::{another_key, encryption_key};
 
@@ -13,9 +15,11 @@ pub struct Rekey {
     key: Key,
 }
 
-#[derive(Debug, Clone, Copy, Deserialize, JsonSchema)]
+/// The encryption key that a server gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum Key {
+#[non_exhaustive]
+pub enum Key {
     Own,
     Another,
     None,

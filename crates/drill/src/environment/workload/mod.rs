@@ -26,4 +26,4 @@ pub(crate) use publisher::{BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher};
 pub(crate) use reader::ConsumerReader;
 pub(crate) use recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 pub(crate) use running::RunningWorkload;
-pub(crate) use switches::ClientKind;
+pub use switches::ClientKind;
