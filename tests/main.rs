@@ -1,11 +1,6 @@
 //! Integration tests, compiled into one binary. `structure` checks the sources; most others run the program with real
 //! servers.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "a panic is how a test fails, and helpers belong to tests"
-)]
-
 /// Declares a test for each case of a module of `lifeboat_tests.systems`.
 macro_rules! cases {
     ($module:ident: $($(#[$attribute:meta])* $case:ident,)*) => {

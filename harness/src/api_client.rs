@@ -167,6 +167,7 @@ async fn connect_trusting(
     };
     options
         .tls_client_config(tls::client_config(roots)?)
+        .tls_optional()
         .ping_interval(PING_INTERVAL)
         .connection_timeout(TIMEOUT)
         .reconnect_delay_callback(|_| Duration::from_millis(100))

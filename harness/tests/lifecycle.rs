@@ -112,6 +112,7 @@ async fn clients_can_use_tls() {
         format!("tls {{ cert_file: {certificate:?}, key_file: {key:?} }}\nallow_non_tls: true");
     let cluster = start(processes().nodes(1).extra_config(lines)).await;
     // The harness leaves the choice of a provider to the program.
+    #[expect(deprecated, reason = "the other provider takes minutes to build")]
     let provider = async_nats::rustls::crypto::ring::default_provider();
     provider.install_default().unwrap();
     let options = options(cluster.credentials())

@@ -13,8 +13,8 @@ use rustix::process::{Pid, Signal, getpid, kill_process, kill_process_group};
 use serde_json::Value;
 use testcontainers::bollard::Docker;
 use testcontainers::bollard::query_parameters::{
-    ListContainersOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder,
-    RemoveImageOptions, TagImageOptionsBuilder,
+    InspectImageOptions, ListContainersOptionsBuilder, ListNetworksOptionsBuilder,
+    ListVolumesOptionsBuilder, RemoveImageOptions, TagImageOptionsBuilder,
 };
 use testcontainers::core::client::docker_client_instance;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -123,12 +123,22 @@ async fn containers_run_the_same_binary_as_local_processes() {
         process.binary().version,
         &sha256[..12]
     );
-    let image = docker.inspect_image(&name).await.unwrap();
+    let image = docker
+        .inspect_image(&name, None::<InspectImageOptions>)
+        .await
+        .unwrap();
     let labels = image.config.unwrap().labels.unwrap();
     assert_eq!(labels.get("lifeboat.sha256"), Some(sha256));
     // The next cluster uses the same image.
     drop(start(builder().nodes(1)).await);
-    assert_eq!(docker.inspect_image(&name).await.unwrap().id, image.id);
+    assert_eq!(
+        docker
+            .inspect_image(&name, None::<InspectImageOptions>)
+            .await
+            .unwrap()
+            .id,
+        image.id
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -93,8 +93,7 @@ async fn run_command(cli: Cli) -> Exit {
             exit
         }
         Err(failure) => {
-            let hint =
-                Some(SALVAGE_HINT).filter(|_| failure.exit == Exit::Damaged && names_salvage);
+            let hint = (failure.exit == Exit::Damaged && names_salvage).then_some(SALVAGE_HINT);
             ui::report_error_with(&*failure.error, failure.exit, hint);
             failure.exit
         }

@@ -129,7 +129,7 @@ impl Session {
     ) -> Result<(), ExploreError> {
         let directory = runner.create_directory("servers")?;
         let copies = ShortTimerServers::create(directory, servers).await;
-        let known = Some(catalog).filter(|_| !extent.reduce_known);
+        let known = (!extent.reduce_known).then_some(catalog);
         known.inspect(|drills| self.found.count_known_waiting(drills));
         let mut tasks: FuturesUnordered<Task<'_>> = FuturesUnordered::new();
         // Only one random drill waits for resources, so that no queue of them remains when the time is over.

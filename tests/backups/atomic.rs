@@ -59,7 +59,7 @@ async fn no_key_is_older_than_another_one_of_its_batch(
     let connection = context.connect().await;
     publish(&connection, 0, &keys_of(0, size), bytes).await;
     let publishing = tokio::spawn(async move {
-        for batch in 1.. {
+        for batch in 1..=u64::MAX {
             publish(&connection, batch, &keys_of(batch, size), bytes).await;
             pause_for(Duration::from_millis(10)).await;
         }

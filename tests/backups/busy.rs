@@ -144,7 +144,7 @@ impl BusyAccount {
         self.clients
             .spawn(async move { while watcher.next().await.is_some() {} });
         self.clients.spawn(async move {
-            for number in 0_u64.. {
+            for number in 0..=u64::MAX {
                 let key = format!("key-{}", number % 20);
                 let _put = bucket.put(key, number.to_string().into()).await;
                 pause_for(Duration::from_millis(20)).await;
@@ -156,7 +156,7 @@ impl BusyAccount {
         let client = self.context.client.clone();
         self.clients.spawn(async move {
             let payload = Bytes::from(vec![b'x'; 500]);
-            for number in 0_u64.. {
+            for number in 0..=u64::MAX {
                 let subject = format!("{stream}.{}", number % 50);
                 let _acknowledged = client.request(subject, payload.clone()).await;
                 pause_for(pause).await;

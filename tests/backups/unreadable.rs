@@ -43,7 +43,7 @@ async fn what_the_server_lists_and_does_not_find_is_missing(
     }
     let mut writer = JoinSet::new();
     writer.spawn(async move {
-        for round in 1.. {
+        for round in 1..=u64::MAX {
             for _ in 0..2 {
                 let subject = format!("{STREAM}.busy");
                 client.request(subject, "value".into()).await.unwrap();

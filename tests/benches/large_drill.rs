@@ -4,8 +4,6 @@
 //! harness. The time of the drill includes its start, the reading of all replicas, and the checks. That of the client includes
 //! only the messages.
 
-#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
-
 mod client;
 
 use std::fs;

@@ -2,8 +2,6 @@
 //!
 //! `cargo bench --bench power -- [losses|throughput] [VERSION...]` prints the tables of `docs/drill/power.md`.
 
-#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
-
 mod client;
 
 use std::process::Command;

@@ -4,8 +4,6 @@
 //! reveal its address. A client then alternates between this address and the ordinary one of the lab. Both lead through one
 //! proxy. The result is the median ratio of these pairs, with its quartiles.
 
-#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
-
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};

@@ -4,8 +4,6 @@
 //! one. Messages have 1 KiB, of which one half is random. The repository is a directory, or below the location in
 //! `BENCH_REPO`. Compare only results of the same run.
 
-#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
-
 mod distance;
 
 use std::fs;

@@ -195,9 +195,7 @@ fn too_large_sequences_in_an_index_are_rejected() {
     use highway::{HighwayHash as _, HighwayHasher, Key};
     use sha2::{Digest as _, Sha256};
     let digest = Sha256::digest(b"S");
-    let words = digest
-        .chunks_exact(8)
-        .map(|bytes| u64::from_le_bytes(bytes.try_into().unwrap()));
+    let words = digest.as_chunks().0.iter().copied().map(u64::from_le_bytes);
     let key = Key(words.collect::<Vec<_>>().try_into().unwrap());
     let hash = |bytes: &[u8]| HighwayHasher::new(key).hash64(bytes).to_le_bytes();
     let sum: String = hash(META)

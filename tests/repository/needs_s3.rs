@@ -163,7 +163,7 @@ async fn forward(
         return client.write_all(&failure("503 Slow Down")).await;
     }
     let takes = |left: &AtomicU32| {
-        (left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
+        (left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
             left.checked_sub(1)
         }))
         .is_ok()

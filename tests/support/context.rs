@@ -549,7 +549,6 @@ impl TestContext {
 }
 
 /// Prints information about a test. The test runner shows it on request.
-#[expect(clippy::print_stdout, reason = "the test runner collects it")]
 pub(crate) fn log(text: &str) {
     println!("{text}");
 }

@@ -12,6 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifeboat::internal::report::{SCHEMAS, schema};
+use lifeboat_features as _;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 

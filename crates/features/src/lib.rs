@@ -6,3 +6,10 @@
 //!
 //! The root package can't enable them itself: the programs that use its library would get them too.
 //! `.ci/lints` prints the features that are missing here.
+
+use hashbrown as _;
+use num_bigint as _;
+use num_integer as _;
+use regex_automata as _;
+use rustls as _;
+use serde_json as _;

@@ -14,11 +14,7 @@ use async_nats::rustls::{ClientConfig, Error, RootCertStore};
 /// Returns the provider that the program has installed, or else ring.
 pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
     let provider = CryptoProvider::get_default().cloned();
-    #[expect(
-        clippy::allow_attributes,
-        reason = "it depends on the version of rustls"
-    )]
-    #[allow(deprecated, reason = "the other provider takes minutes to build")]
+    #[expect(deprecated, reason = "the other provider takes minutes to build")]
     provider.unwrap_or_else(|| Arc::new(ring::default_provider()))
 }
 

@@ -16,6 +16,7 @@ use ureq::Agent;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::server_binary::sha256;
+use crate::api_client::crypto_provider;
 
 /// The name of the binary in an archive.
 const BINARY: &str = "nats-server";
@@ -57,10 +58,13 @@ pub(super) fn download(
     let (os, architecture) = platform()?;
     let name = format!("nats-server-v{version}-{os}-{architecture}.tar.gz");
     let release = format!("{}/v{version}", url.trim_end_matches('/'));
+    let tls = TlsConfig::builder()
+        .root_certs(root_certificates())
+        .unversioned_rustls_crypto_provider(crypto_provider());
     let config = Agent::config_builder()
         .timeout_connect(Some(CONNECT_TIMEOUT))
         .timeout_per_read(Some(READ_TIMEOUT))
-        .tls_config(TlsConfig::builder().root_certs(root_certificates()).build())
+        .tls_config(tls.build())
         .timeout_global(Some(TIMEOUT));
     let agent = Agent::new_with_config(config.build());
     let digests = get(&agent, &format!("{release}/SHA256SUMS"), &|_, _| {})?;

@@ -4,8 +4,6 @@
 //! server version, unless arguments are given. The baseline of a restore only sends the chunks. Further measurements use a
 //! connection with a round-trip time of 20 ms. Compare only results of the same run.
 
-#![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
-
 mod bucket;
 #[path = "../distance/mod.rs"]
 mod distance;

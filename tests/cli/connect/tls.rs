@@ -1,17 +1,23 @@
 //! TLS without a default crypto provider, with broken system certificates, and with certificates that rustls rejects.
 
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpStream;
 use std::panic::catch_unwind;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 use std::{env, fs};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Tls};
 use lifeboat_harness::{Cluster, Runtime};
+use lifeboat_wait::{Probe, until};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+use rstest::rstest;
 use rustls::ClientConfig;
 use rustls::crypto::CryptoProvider;
+use serde_json::{Value, json};
 
 use super::{Server, write_certificates};
 use crate::support::Called;
@@ -40,6 +46,7 @@ fn trusting(file: &str) -> [(&str, &str); 2] {
 
 #[tokio::test]
 async fn the_engine_neither_needs_nor_installs_a_default_provider() {
+    #[expect(deprecated, reason = "it asks for the default provider")]
     let has_default = catch_unwind(ClientConfig::builder).is_ok();
     assert!(
         !has_default,
@@ -140,6 +147,71 @@ async fn a_certificate_of_version_1_is_rejected_with_a_remedy() {
     let arguments = ["-s", &server.url, "--tlsca", &path(&server, "ca.pem")];
     let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
     assert!(stderr.contains("version 1; issue it again"), "{stderr}");
+}
+
+#[tokio::test]
+async fn a_server_without_tls_is_rejected_if_a_ca_is_given() {
+    let directory = tempfile::tempdir().unwrap();
+    write_certificates(directory.path());
+    let server = Server::start(directory, "").await;
+    let arguments = ["-s", &server.url, "--tlsca", &path(&server, "ca.pem")];
+    let stderr = server.back_up(&arguments, &[]).expect_code(14).stderr;
+    assert!(stderr.contains("the settings require TLS"), "{stderr}");
+    assert!(!stderr.contains("tls_"), "{stderr}");
+}
+
+/// Starts a member of a cluster without JetStream. Its `max_payload` tells it from the others.
+async fn start_member(certificates: &Path, routes: &Value, max_payload: usize) -> Server {
+    let configuration = format!(
+        "jetstream: false\nmax_payload: {max_payload}\n{}\n\
+         cluster {{ name: pair, listen: \"127.0.0.1:-1\", routes: {routes} }}",
+        tls_block(certificates, "")
+    );
+    Server::start(tempfile::tempdir().unwrap(), &configuration).await
+}
+
+fn address(server: &Server) -> &str {
+    server.url.split_once("://").unwrap().1
+}
+
+fn greeting(server: &Server) -> String {
+    let socket = TcpStream::connect(address(server)).unwrap();
+    BufReader::new(socket).lines().next().unwrap().unwrap()
+}
+
+#[rstest]
+#[tokio::test]
+async fn a_connection_moves_to_a_server_that_was_announced(
+    #[values("127.0.0.1", "localhost")] host: &str,
+) {
+    let certificates = tempfile::tempdir().unwrap();
+    write_certificates(certificates.path());
+    let first = start_member(certificates.path(), &json!([]), 1000).await;
+    let second = start_member(certificates.path(), &first.ports()["cluster"], 2000).await;
+    let announced = until(Duration::from_secs(20), || async {
+        match greeting(&first) {
+            greeting if greeting.contains(address(&second)) => Probe::Ready(()),
+            greeting => Probe::Pending(greeting),
+        }
+    });
+    announced.await.unwrap();
+    let settings = ConnectSettings {
+        servers: vec![first.url.replace("127.0.0.1", host)],
+        tls: Tls {
+            ca: Some(certificates.path().join("ca.pem")),
+            ..Tls::default()
+        },
+        ..ConnectSettings::default()
+    };
+    let connection = Connection::open(&settings).await.unwrap();
+    drop(first);
+    let moved = until(Duration::from_secs(20), || async {
+        match connection.max_payload() {
+            2000 => Probe::Ready(()),
+            _ => Probe::Pending(String::from("not at the second server")),
+        }
+    });
+    moved.await.unwrap();
 }
 
 /// The harness trusts the system's certificates only, so this test starts itself again with other ones.

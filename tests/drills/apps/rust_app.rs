@@ -36,7 +36,7 @@ async fn child_with_application() {
 }
 
 async fn publish(context: &Context) {
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         let attempt = async {
             let audit = stream::Config {
                 name: String::from("AUDIT"),

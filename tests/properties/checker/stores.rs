@@ -251,7 +251,7 @@ fn reorder(case: &mut Case<'_>) -> Option<Verdict> {
         None
     } else if case.is_sourced() && first.stream != second.stream {
         // Nothing defines the order between two upstreams.
-        Some(Verdict::Harmless).filter(|_| case.sample.at_risk.is_none())
+        case.sample.at_risk.is_none().then_some(Verdict::Harmless)
     } else {
         harmful(&[Reordered])
     }
@@ -282,7 +282,7 @@ fn bring_back(case: &mut Case<'_>) -> Option<Verdict> {
             let first = stored.first();
             first.is_some_and(|first| first.sequence == message.sequence + 1)
         });
-        Some(Verdict::Harmless).filter(|_| is_oldest && stream.rebuilt == 0)
+        (is_oldest && stream.rebuilt == 0).then_some(Verdict::Harmless)
     } else {
         // Servers evict late at times, so only a difference between replicas is harmful.
         only.and(verdict(only, None))

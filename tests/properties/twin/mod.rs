@@ -39,7 +39,6 @@ struct Tally {
     failures: Vec<String>,
 }
 
-#[expect(clippy::print_stdout, reason = "the test runner collects it")]
 impl Tally {
     fn add(&mut self, seed: u64, story: &Story, outcome: &Outcome) {
         let exits = self.exits.entry(story.title()).or_default();

@@ -22,11 +22,8 @@ impl HashKey {
 
     fn new(name: &str) -> Self {
         let digest = Sha256::digest(name.as_bytes());
-        let mut words = [0_u64; 4];
-        for (word, bytes) in words.iter_mut().zip(digest.chunks_exact(8)) {
-            *word = u64::from_le_bytes(bytes.try_into().expect("chunks have eight bytes"));
-        }
-        Self(Key(words))
+        let (words, _) = digest.as_chunks();
+        Self(Key(std::array::from_fn(|at| u64::from_le_bytes(words[at]))))
     }
 
     /// Returns the hash of the concatenated parts.

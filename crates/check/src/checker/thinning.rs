@@ -117,12 +117,11 @@ impl Survey {
                 )
             })
         });
-        Some(Self {
+        matches!(rules.lost, LossScope::Nothing | LossScope::Unsynced).then_some(Self {
             streams: streams.collect::<Option<_>>()?,
             has_fault: false,
             is_plain: true,
         })
-        .filter(|_| matches!(rules.lost, LossScope::Nothing | LossScope::Unsynced))
     }
 
     pub(crate) fn add(&mut self, timed: &TimedEvent) {

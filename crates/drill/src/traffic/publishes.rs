@@ -136,9 +136,7 @@ impl Batches {
         let size = size_of::<Publish>() + message.subject.len() + message.headers.len();
         let fast = message.reply.and_then(fast_batch);
         let (id, is_stored, is_commit) = match (fast, message.header("Nats-Batch-Id")) {
-            (Some((id, operation)), _) => {
-                (id, operation <= b'2', [b'2', b'3'].contains(&operation))
-            }
+            (Some((id, operation)), _) => (id, operation <= b'2', b"23".contains(&operation)),
             (None, Some(id)) => {
                 let commit = message.header("Nats-Batch-Commit");
                 (id, commit != Some(b"eob"), commit.is_some())

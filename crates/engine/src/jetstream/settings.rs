@@ -7,7 +7,7 @@ use async_nats::{ConnectError, ConnectErrorKind, ConnectOptions, ServerAddr};
 
 use super::error::{RequestError, Result};
 use super::login::{Login, with_token, without_login, without_token};
-use super::tls::{Tls, remedy};
+use super::tls::{Tls, remedy, without_function_names};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RECONNECT_DELAY: Duration = Duration::from_millis(100);
@@ -137,7 +137,7 @@ impl ConnectSettings {
             true => "; the server may not expect the TLS handshake first",
             false => "",
         };
-        format!("{error}{hint}")
+        format!("{}{hint}", without_function_names(&error.to_string()))
     }
 
     pub(crate) fn addresses(&self) -> Result<Vec<ServerAddr>> {
@@ -189,7 +189,7 @@ impl ConnectSettings {
             options = options.custom_inbox_prefix(self.inbox_prefix());
         }
         let options = async {
-            let mut options = self.tls.apply(options)?;
+            let mut options = self.tls.apply(options, &addresses)?;
             if matches!(self.login, Login::None) {
                 return Login::in_addresses(&addresses)?.apply(options).await;
             }

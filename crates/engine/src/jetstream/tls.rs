@@ -3,10 +3,10 @@
 //! Left alone, the client library asks rustls for its default crypto provider. That panics in a program whose
 //! dependencies enable two providers, so every connection gets a configuration with an explicit one.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use async_nats::ConnectOptions;
 use async_nats::rustls::client::WebPkiServerVerifier;
 use async_nats::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
@@ -19,6 +19,7 @@ use async_nats::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, U
 use async_nats::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
+use async_nats::{ConnectOptions, ServerAddr};
 use lifeboat_archive::internal::files::read_settings;
 use lifeboat_archive::internal::model::decode_pem;
 use rustls_native_certs::load_native_certs;
@@ -61,13 +62,23 @@ impl Tls {
     ///
     /// # Errors
     /// The file that cannot be used.
-    pub(super) fn apply(&self, mut options: ConnectOptions) -> Result<ConnectOptions, String> {
+    pub(super) fn apply(
+        &self,
+        mut options: ConnectOptions,
+        addresses: &[ServerAddr],
+    ) -> Result<ConnectOptions, String> {
         let config = self.client_config()?;
         if self.handshake_first {
             options = options.tls_first();
         }
-        if self.is_required() {
-            options = options.require_tls(true);
+        options = match self.is_required() {
+            true => options.require_tls(true),
+            false => options.tls_optional(),
+        };
+        // A server that the cluster announces by its IP address is verified against the host name that the user gave.
+        // Without one, it is verified against its address, as by the `nats` CLI.
+        if addresses.iter().all(is_ip_address) {
+            options = options.verify_discovered_servers_by_ip();
         }
         match &self.ca {
             // With a given configuration, the client library reads the system's certificates, and fails if one is
@@ -117,11 +128,11 @@ impl Tls {
     }
 }
 
-#[expect(
-    clippy::allow_attributes,
-    reason = "it depends on the version of rustls"
-)]
-#[allow(deprecated, reason = "the other provider takes minutes to build")]
+fn is_ip_address(address: &ServerAddr) -> bool {
+    address.host().parse::<IpAddr>().is_ok()
+}
+
+#[expect(deprecated, reason = "the other provider takes minutes to build")]
 fn ring_provider() -> CryptoProvider {
     ring::default_provider()
 }
@@ -130,6 +141,15 @@ fn ring_provider() -> CryptoProvider {
 pub(super) fn remedy(error: &str) -> Option<&'static str> {
     let found = REMEDIES.iter().find(|(name, _)| error.contains(name));
     found.map(|(_, remedy)| *remedy)
+}
+
+/// Returns the text of an error without the functions of the client library, which users cannot call.
+pub(super) fn without_function_names(error: &str) -> String {
+    let (cause, _advice) = error.split_once("; tls_").unwrap_or((error, ""));
+    match cause.split_once(" asks for TLS, but ") {
+        Some((_function, problem)) => format!("the settings require TLS, but {problem}"),
+        None => cause.to_owned(),
+    }
 }
 
 fn read_pem(path: &Path) -> Result<String, String> {

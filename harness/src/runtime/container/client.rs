@@ -18,11 +18,7 @@ pub(super) async fn docker_client() -> Result<Docker, Box<dyn Error + Send + Syn
         }
         // bollard accepts no TLS configuration, and panics if rustls has no default crypto provider. A provider that
         // the program has installed stays in place.
-        #[expect(
-            clippy::allow_attributes,
-            reason = "it depends on the version of rustls"
-        )]
-        #[allow(deprecated, reason = "the other provider takes minutes to build")]
+        #[expect(deprecated, reason = "the other provider takes minutes to build")]
         let _is_first = ring::default_provider().install_default();
     }
     Ok(docker_client_instance().await?)

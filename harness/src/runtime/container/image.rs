@@ -11,8 +11,8 @@ use serde_json::json;
 use testcontainers::bollard::errors::Error as BollardError;
 use testcontainers::bollard::models::ContainerCreateBody;
 use testcontainers::bollard::query_parameters::{
-    CreateContainerOptions, CreateImageOptionsBuilder, ImportImageOptions, LogsOptionsBuilder,
-    RemoveContainerOptionsBuilder, RemoveImageOptions, StartContainerOptions,
+    CreateContainerOptions, CreateImageOptionsBuilder, ImportImageOptions, InspectImageOptions,
+    LogsOptionsBuilder, RemoveContainerOptionsBuilder, RemoveImageOptions, StartContainerOptions,
     TagImageOptionsBuilder, WaitContainerOptions,
 };
 use testcontainers::bollard::{Docker, body_full};
@@ -88,7 +88,10 @@ async fn rename(docker: &Docker, name: &str, tag: &str) -> Result<(), BollardErr
 
 /// Returns the ID of the image with this name, if it contains the binary with this digest.
 async fn find(docker: &Docker, name: &str, sha256: &str) -> Result<Option<String>> {
-    match docker.inspect_image(name).await {
+    match docker
+        .inspect_image(name, None::<InspectImageOptions>)
+        .await
+    {
         Ok(image) => {
             let labels = image.config.and_then(|config| config.labels);
             let digest = labels.and_then(|labels| labels.get(DIGEST_LABEL).cloned());
@@ -188,7 +191,10 @@ pub(super) async fn find_or_pull(docker: &Docker, reference: &str) -> Result<Str
         path: PathBuf::from(reference),
         reason,
     };
-    let inspected = match docker.inspect_image(reference).await {
+    let inspected = match docker
+        .inspect_image(reference, None::<InspectImageOptions>)
+        .await
+    {
         Err(error) if is_not_found(&error) => {
             let options = CreateImageOptionsBuilder::new()
                 .from_image(&with_tag(reference))
@@ -196,7 +202,9 @@ pub(super) async fn find_or_pull(docker: &Docker, reference: &str) -> Result<Str
             let pulling = docker.create_image(Some(options), None, None);
             let pulled: Result<Vec<_>, BollardError> = pulling.try_collect().await;
             pulled.map_err(|error| unusable(pull_failure(reference, &error)))?;
-            docker.inspect_image(reference).await
+            docker
+                .inspect_image(reference, None::<InspectImageOptions>)
+                .await
         }
         other => other,
     };

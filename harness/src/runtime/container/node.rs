@@ -124,7 +124,7 @@ impl NodeContainer {
         };
         let state = container.state.unwrap_or_default();
         Ok(match state.status {
-            Some(Status::EXITED | Status::DEAD) => {
+            Some(Status::EXITED | Status::STOPPED | Status::DEAD) => {
                 let code = state.exit_code.unwrap_or_default();
                 let reason = match (state.oom_killed, state.error.as_deref()) {
                     (Some(true), _) => ", out of memory",

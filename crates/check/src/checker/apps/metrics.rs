@@ -146,7 +146,7 @@ impl AppMetrics {
                 open += 1;
             } else if **event == AppEvent::Disconnected {
                 open = open.saturating_sub(1);
-                lost_at_us = Some(*at_us).filter(|_| open == 0 && is_running);
+                lost_at_us = (open == 0 && is_running).then_some(*at_us);
             }
         }
         self.disconnected_seconds = longest.map(seconds);

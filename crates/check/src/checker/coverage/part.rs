@@ -86,7 +86,7 @@ impl Coverage {
         let is_account = accounts
             .iter()
             .any(|account| self.name == account_name(account));
-        let account = Some(&self.name).filter(|_| is_account);
+        let account = is_account.then_some(&self.name);
         (self.stream.as_ref().or(account)).is_some_and(|name| names.contains(name))
     }
 }

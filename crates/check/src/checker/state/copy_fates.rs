@@ -70,7 +70,7 @@ impl<'a> Holdings<'a> {
         let subjects = copy.subjects_here(self.upstream, message);
         let is_removed = |subject: &String| {
             // A stream with sources has its own sequences.
-            let sequence = Some(message.sequence).filter(|_| !copy.is_sourced());
+            let sequence = (!copy.is_sourced()).then_some(message.sequence);
             let entry = Entry {
                 message,
                 sequence,

@@ -201,7 +201,7 @@ impl<'a> StreamCheck<'a> {
 
     /// Returns the message that has replaced the removed ones.
     fn rollup_of(&self, event: EventNumber, removal: &AppRemoval) -> Option<&AckedMessage<'a>> {
-        let all = Some(&self.stream.acknowledged).filter(|_| removal.is_rollup)?;
+        let all = removal.is_rollup.then_some(&self.stream.acknowledged)?;
         let mut later = all[all.partition_point(|one| one.acked_event < event)..].iter();
         later.find(|one| one.sequence.checked_sub(1) == Some(removal.last))
     }

@@ -149,7 +149,7 @@ impl<'a> Pair<'a> {
                 .extend((newest.lost_messages() > 0).then_some(Omission::AllowedDeletions));
         } else {
             let pairs: Vec<_> = outcomes.iter().map(|outcome| outcome.pair).collect();
-            let continued = Some(info).filter(|_| !newest.has_other_history());
+            let continued = (!newest.has_other_history()).then_some(info);
             let absences = self.compare_consumers(&pairs, stream, &inquiry.stream, continued);
             result.absences.extend(absences.await);
         }

@@ -156,7 +156,7 @@ impl RestoreJob<'_> {
             marker,
             last_sequence,
             // The messages of a copy are not lost with it.
-            began_at: Some(began_at).filter(|_| !is_guarded && !self.is_copy()),
+            began_at: (!is_guarded && !self.is_copy()).then_some(began_at),
             owns_name: true,
         };
         Err(partial.roll_back(failure).await)

@@ -90,7 +90,7 @@ impl Account {
     pub(super) fn tier(&self, replicas: u64) -> Tier<'_> {
         Tier {
             account: self,
-            replicas: Some(replicas).filter(|_| !self.totals.tiers.is_empty()),
+            replicas: (!self.totals.tiers.is_empty()).then_some(replicas),
             most_copies: u64::MAX,
         }
     }
