@@ -7,7 +7,7 @@ import os
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ._errors import DrillFailed, Error, StepFailed
 from ._failure import attach, describe, is_failure
@@ -16,6 +16,9 @@ from ._lab import PROTOCOL, Lab
 from ._results import Result, Status, read_result, read_status
 from ._steps import Steps
 from ._values import FilePath, Json, absolute
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 
 def drill(
@@ -113,7 +116,7 @@ class Drill(Steps):
         self._has_steps = False
         self._is_abandoned = False
 
-    async def __aenter__(self) -> Drill:
+    async def __aenter__(self) -> Self:
         __tracebackhide__ = True
         if self._lab:
             raise Error("a drill starts only once; call `drill` again", "invalid")

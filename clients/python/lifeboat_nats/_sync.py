@@ -10,9 +10,12 @@ import os
 import threading
 from collections.abc import Coroutine, Iterator
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._drill import Drill
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 T = TypeVar("T")
 
@@ -26,7 +29,7 @@ class SyncDrill:
     def __init__(self, drill: Drill) -> None:
         self._drill = drill
 
-    def __enter__(self) -> SyncDrill:
+    def __enter__(self) -> Self:
         __tracebackhide__ = True
         block_on(self._drill.__aenter__())
         return self

@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.fixtures import check_copies_follow, fill, read_all
 from lifeboat_tests.systems.jwts import limits
 from lifeboat_tests.systems.links import WithoutDeliveries
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.servers import Servers
 
 TRIAGE = "triage --sys-context sys --allow no-backups"
 

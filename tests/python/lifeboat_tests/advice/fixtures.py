@@ -9,10 +9,11 @@ import re
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+from nats.aio.msg import Msg
+
 from lifeboat_tests.server import reserve_port
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Result, Servers
-from nats.aio.msg import Msg
 
 SHOP = "--context shop"
 

@@ -21,9 +21,10 @@ from typing import Any
 
 import lifeboat_nats
 import nats
+from nats.aio.client import Client
+
 from lifeboat_tests.paths import find_lifeboat
 from lifeboat_tests.server import Server, reserve_port
-from nats.aio.client import Client
 
 NODES = 4
 MESSAGES = 200

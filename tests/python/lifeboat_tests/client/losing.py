@@ -1,6 +1,7 @@
 """A test that has to fail."""
 
 import lifeboat_nats
+
 from lifeboat_tests.client.orders import ORDERS, lose_orders
 
 

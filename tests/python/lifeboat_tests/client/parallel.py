@@ -4,6 +4,7 @@ from pathlib import Path
 
 import lifeboat_nats
 import pytest
+
 from lifeboat_tests.client.orders import ORDERS, place_orders
 
 twenty_times = pytest.mark.parametrize("number", range(20))

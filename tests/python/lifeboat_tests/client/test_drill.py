@@ -12,6 +12,7 @@ import lifeboat_nats
 import nats
 import pytest
 from lifeboat_nats import Drill, DrillFailed, Error, StepFailed
+
 from lifeboat_tests.client.orders import ORDERS, lose_orders, place_orders
 
 SCENARIO = """

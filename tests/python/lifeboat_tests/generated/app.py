@@ -125,7 +125,7 @@ async def report(error: Exception) -> None:
     print(repr(error), flush=True)
 
 
-async def main() -> None:
+async def main(log: TextIO) -> None:
     account = parse_account(json.loads(Path("case.json").read_text())["account"])
     client = await nats.connect(
         os.environ["NATS_URL"],
@@ -133,10 +133,10 @@ async def main() -> None:
         reconnect_time_wait=0.2,
         error_cb=report,
     )
-    with open("received.jsonl", "a") as log:
-        await App(client, account, log).run()
-        await client.close()
+    await App(client, account, log).run()
+    await client.close()
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    with open("received.jsonl", "a") as received:
+        asyncio.run(main(received))

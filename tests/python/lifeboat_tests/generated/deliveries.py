@@ -21,20 +21,24 @@ class Deliveries:
 
     def find_harm(self) -> Iterator[str]:
         # A new ordered consumer begins at the start, so only durables must not repeat.
-        if self.consumer.is_durable:
-            if (repeats := self.count_repeats()) >= MIN_DELIVERIES:
-                yield f"delivered {repeats} messages again"
+        if (
+            self.consumer.is_durable
+            and (repeats := self.count_repeats()) >= MIN_DELIVERIES
+        ):
+            yield f"delivered {repeats} messages again"
         if not self.records.stream("end", self.stream):
             return
-        if not self.consumer.is_durable and not self.since_restore:
-            if (updates := self.count_updates()) >= MIN_DELIVERIES:
-                yield f"saw none of {updates} later updates"
+        if (
+            not self.consumer.is_durable
+            and not self.since_restore
+            and (updates := self.count_updates()) >= MIN_DELIVERIES
+        ):
+            yield f"saw none of {updates} later updates"
         if self.consumer.mode == "watcher":
             if keys := self.count_stale_keys():
                 yield f"never saw the values of {keys} keys"
-        elif not self.stream.evicts:
-            if (skips := self.count_skips()) >= MIN_DELIVERIES:
-                yield f"never delivered {skips} messages"
+        elif not self.stream.evicts and (skips := self.count_skips()) >= MIN_DELIVERIES:
+            yield f"never delivered {skips} messages"
 
     def count_repeats(self) -> int:
         """The restore can't explain these, which were processed long before the backup."""

@@ -107,7 +107,7 @@ def write_image(
 
 def write_images(target: Path, root: Path, lifeboat: Path, server: Path) -> None:
     target.mkdir(parents=True)
-    tools = "sh sleep tar kill cat ls rm mkdir seq".split()
+    tools = ["sh", "sleep", "tar", "kill", "cat", "ls", "rm", "mkdir", "seq"]
     shell: dict[str, Path | str] = {"bin/busybox": root / "bin/busybox"}
     shell |= {f"bin/{name}": "busybox" for name in tools}
     write_image(target, "lifeboat.test/pause:1", shell, ["sleep", "100000"])

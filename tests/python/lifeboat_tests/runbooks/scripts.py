@@ -1,5 +1,7 @@
 """Runbooks in several styles. Each one with a cause has one mistake."""
 
+from __future__ import annotations
+
 from dataclasses import dataclass
 
 SAVE = 'lifeboat backup account "$1"'

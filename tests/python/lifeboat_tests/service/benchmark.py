@@ -17,6 +17,7 @@ from dataclasses import dataclass
 
 import lifeboat_nats
 from lifeboat_nats import FAULTS
+
 from lifeboat_tests.paths import ROOT, find_lifeboat
 
 ORDERS = 100

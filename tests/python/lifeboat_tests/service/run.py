@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lifeboat_nats import FAULTS
+
 from lifeboat_tests.paths import ROOT, find_lifeboat
 from lifeboat_tests.service.mistakes import MISTAKES, Mistake
 

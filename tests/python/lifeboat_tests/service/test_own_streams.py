@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import lifeboat_nats
 import nats
+
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
 from lifeboat_tests.systems.plain import Plain, until
 

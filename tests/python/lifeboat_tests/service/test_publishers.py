@@ -9,6 +9,7 @@ import lifeboat_nats
 import nats
 import pytest
 from lifeboat_nats import Error
+
 from lifeboat_tests.client.orders import ORDERS
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
 

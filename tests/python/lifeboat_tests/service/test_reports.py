@@ -9,9 +9,10 @@ import uuid
 import lifeboat_nats
 import nats
 import pytest
+from nats.aio.msg import Msg
+
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
 from lifeboat_tests.service.test_workers import complete, receive
-from nats.aio.msg import Msg
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from pathlib import Path
 import lifeboat_nats
 import nats
 import pytest
+
 from lifeboat_tests.bugs.bills import serve_bills
 from lifeboat_tests.service.small_shop import PATIENCE
 

@@ -6,9 +6,10 @@ import json
 
 import pytest
 from lifeboat_nats import StepFailed
-from lifeboat_tests.service.small_shop import PATIENCE, TIMEOUT, open_shop
 from nats.aio.msg import Msg
 from nats.js import JetStreamContext
+
+from lifeboat_tests.service.small_shop import PATIENCE, TIMEOUT, open_shop
 
 
 async def receive(orders: JetStreamContext.PullSubscription) -> Msg:

@@ -99,6 +99,7 @@ class Lab:
                 capture_output=True,
                 text=True,
                 timeout=300,
+                check=False,
             )
             log.write(f"$ {command}\n{ran.stdout}{ran.stderr}")
         return Result(ran.returncode, ran.stdout, ran.stderr)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from nats.aio.msg import Msg
+
 from lifeboat_tests.advice.fixtures import (
     SHOP,
     add_worker,
@@ -16,7 +18,6 @@ from lifeboat_tests.advice.fixtures import (
 from lifeboat_tests.systems.newer import KEEP, VERSIONS, put
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.present import expect_idle
-from nats.aio.msg import Msg
 
 POINT = f"backup account --repo r {SHOP}"
 RESTORE = f"restore stream ORDERS --repo r --if-exists replace {SHOP}"

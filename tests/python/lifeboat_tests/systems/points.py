@@ -43,10 +43,9 @@ async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:
         before = await read_all(servers)
         total = sum(map(len, before.values()))
         await wait_point(
-            lambda point: sum(
-                a["point"]["messages"] for a in point["accounts"].values()
+            lambda point: (
+                sum(a["point"]["messages"] for a in point["accounts"].values()) == total
             )
-            == total
         )
         writer.terminate()
         assert await writer.wait() == 0

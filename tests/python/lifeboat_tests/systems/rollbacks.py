@@ -216,7 +216,7 @@ async def overtaken_copies_are_found_without_an_earlier_backup(path: Path) -> No
 
 async def source_that_has_copied_twice_is_found(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
-        _, billing = await begin(servers)
+        await begin(servers)
         await servers.expect(0, "backup stream ORDERS b --context shop")
         await servers.expect(0, "restore stream b --if-exists replace --context shop")
         servers.stop()
