@@ -1,6 +1,17 @@
 //! The defaults of audits and triages.
 
 cases! {
+    evidence:
+    purge_is_found_by_the_slowest_consumer,
+    work_of_a_fast_and_a_slow_consumer_is_no_loss,
+    lowered_limit_is_a_loss_once_it_removes_messages,
+    purge_of_a_subject_is_counted_exactly,
+    purge_of_unsaved_messages_is_a_lower_bound,
+    creation_time_that_a_restart_has_moved_is_no_incident,
+    bucket_that_was_created_again_is_an_incident,
+}
+
+cases! {
     alarms:
     small_loss_fails_the_audit_until_it_is_allowed,
     lost_consumer_and_lost_position_fail_the_audit,

@@ -1,7 +1,4 @@
 //! An incident: a stream has lost something that an earlier point has.
-//!
-//! Servers up to 2.12 can change the creation time of a stream that is updated between two restarts. If no message and
-//! no consumer of the last point is left either, the stream wrongly counts as replaced.
 
 use std::fmt;
 
@@ -10,7 +7,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::{count, count_or_more};
 
 /// A stream has lost something. The point before is kept until the incident is closed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,10 +34,13 @@ pub struct Incident {
         skip_serializing_if = "lifeboat_archive::internal::model::is_zero"
     )]
     pub doubtful_messages: u64,
+    /// Whether the number of lost messages, or else of doubtful ones, is the whole loss.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_exact: bool,
     /// The consumers that it has lost then. An encrypted repository has a digest of each name, after a `*`.
     #[serde(default)]
     pub lost_consumers: Vec<String>,
-    /// Whether a new or far lower limit can have removed the messages.
+    /// Whether a new or lower limit can have removed the messages.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub follows_edit: bool,
     /// Whether it stands for the later losses of its stream too, because that has too many open incidents. A prune then keeps all
@@ -106,20 +106,18 @@ impl Incident {
 
     /// Describes the messages that it has counted as lost, or as doubtful, if there are any.
     pub fn describe_lost_messages(&self) -> Option<String> {
+        let figure = |messages| count_or_more(messages, "message", self.is_exact);
         match (self.lost_messages, self.doubtful_messages) {
             (0, 0) => None,
             (0, jobs) => Some(format!(
                 "{}, unless a consumer that was reset or created again since had received them (a purge or a full queue drops waiting jobs)",
-                count(jobs, "message")
+                figure(jobs)
             )),
             (lost, _) if self.follows_edit => Some(format!(
                 "{} to a purge or an edit of its limits",
-                count(lost, "message")
+                figure(lost)
             )),
-            (lost, _) => Some(format!(
-                "{} that its limits do not remove",
-                count(lost, "message")
-            )),
+            (lost, _) => Some(format!("{} that its limits do not remove", figure(lost))),
         }
     }
 

@@ -15,7 +15,7 @@ pub use super::retention::Retention;
 pub use super::size::{SizeUnits, parse_size};
 pub use super::subject::SubjectPattern;
 pub use super::system_filter::SystemFilter;
-pub use super::text::{count, did_you_mean, list_first, list_names, most_similar};
+pub use super::text::{count, count_or_more, did_you_mean, list_first, list_names, most_similar};
 pub use super::upstreams::{
     copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,
 };

@@ -10,6 +10,12 @@ pub fn count(count: u64, noun: &str) -> String {
     }
 }
 
+/// Like [`count`], with `at least` before a lower bound.
+pub fn count_or_more(number: u64, noun: &str, is_exact: bool) -> String {
+    let bound = if is_exact { "" } else { "at least " };
+    format!("{bound}{}", count(number, noun))
+}
+
 /// Returns `; did you mean …?` if one of the names is similar to the word.
 pub fn did_you_mean<S: AsRef<str>>(word: &str, names: &[S]) -> String {
     most_similar(word, names)

@@ -26,23 +26,13 @@ pub(crate) enum Lack {
     Unknown(&'static str),
 }
 
-/// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
-/// It reads a few messages of each stream.
-pub(crate) async fn find_absences(
-    connection: &Connection,
-    facts: &mut Facts,
-    contents: &BTreeMap<String, BackupContent>,
-) -> Vec<Absence> {
-    find_absences_through(Reader::Account(connection), facts, contents).await
-}
-
 /// Says for each stream why it is not known to have everything of its backup, unless it is.
 pub(crate) async fn describe_lacks(
     connection: &Connection,
     streams: &[StreamFacts],
     found: &AccountBackups,
 ) -> Vec<(String, Lack)> {
-    let reader = Reader::Account(connection);
+    let reader = Reader::of_login(connection);
     let results = compare_all(reader, streams, &found.backups, &found.contents).await;
     let lacks = results.into_iter().filter_map(|one| {
         let lack = match one.absences.first() {
@@ -85,7 +75,9 @@ struct OmittedStreams {
     has_stake: bool,
 }
 
-pub(super) async fn find_absences_through(
+/// Compares the newest backups with their streams. Those of another life of their stream no longer count as its backups.
+/// It reads a few messages of each stream.
+pub(super) async fn find_absences(
     reader: Reader<'_>,
     facts: &mut Facts,
     contents: &BTreeMap<String, BackupContent>,

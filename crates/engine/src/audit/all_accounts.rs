@@ -98,7 +98,8 @@ pub fn audit_system<'a>(
                 account.absences = absences.await;
                 if let Some(((login, saved), streams)) = login.zip(streams) {
                     let is_compared = |name: &str| selected.matches(name);
-                    let losses = LoginLosses::read(login, streams, &saved.found, is_compared).await;
+                    let losses =
+                        LoginLosses::read(login, name, streams, &saved.found, is_compared).await;
                     let unchecked = losses.add_to(&mut account.absences);
                     account.facts.unchecked.extend(unchecked);
                 } else if let Some(saved) = backups.accounts.get(id) {

@@ -5,6 +5,7 @@ use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences;
 use super::backups::AccountBackups;
 use super::facts::{Facts, StreamFacts};
+use super::reader::Reader;
 use super::unchecked::Unchecked;
 use crate::jetstream::Connection;
 
@@ -18,6 +19,7 @@ impl LoginLosses {
     /// Compares the streams that `is_compared` selects.
     pub(crate) async fn read(
         login: &Connection,
+        account: &str,
         streams: Vec<StreamFacts>,
         found: &AccountBackups,
         is_compared: impl Fn(&str) -> bool,
@@ -29,7 +31,11 @@ impl LoginLosses {
             backups: Some(saved),
             ..Facts::default()
         };
-        let mut losses = find_absences(login, &mut facts, &found.contents).await;
+        let reader = Reader::Account {
+            login,
+            name: Some(account),
+        };
+        let mut losses = find_absences(reader, &mut facts, &found.contents).await;
         losses.retain(|loss| loss.kind == AbsenceKind::MessagesGone);
         Self {
             losses,
@@ -37,26 +43,31 @@ impl LoginLosses {
         }
     }
 
-    /// Adds the losses that the system account has not found. Returns what the login has not checked.
-    pub(crate) fn add_to(mut self, absences: &mut Vec<Absence>) -> Vec<Unchecked> {
-        for known in absences.iter_mut() {
-            let same = self
-                .losses
-                .iter()
-                .find(|loss| loss.stream == known.stream && loss.kind == known.kind);
-            // Only the login lists the sequences of a stream with gaps.
-            if let Some(loss) = same {
-                known.remainder.clone_from(&loss.remainder);
-            }
+    /// Adds its losses to those that the system account has found. Returns what the login has not checked.
+    pub(crate) fn add_to(self, absences: &mut Vec<Absence>) -> Vec<Unchecked> {
+        for loss in self.losses {
+            merge(loss, absences);
         }
-        self.losses.retain(|loss| {
-            !absences.iter().any(|known| {
-                known.stream == loss.stream
-                    && known.kind == loss.kind
-                    && (known.extent, known.severity) == (loss.extent, loss.severity)
-            })
-        });
-        absences.extend(self.losses);
         self.unchecked
+    }
+}
+
+/// Only a login lists the sequences of a stream with gaps. So if 70 messages were purged and 40 have arrived, it finds 70 where
+/// the counts show 30.
+fn merge(loss: Absence, absences: &mut Vec<Absence>) {
+    let mut is_known = false;
+    let alike = absences
+        .iter_mut()
+        .filter(|known| known.stream == loss.stream && known.kind == loss.kind);
+    for known in alike {
+        let is_from_counts = known.evidence.is_some();
+        if is_from_counts && known.severity == loss.severity && known.extent <= loss.extent {
+            known.clone_from(&loss);
+        }
+        known.remainder.clone_from(&loss.remainder);
+        is_known |= (known.extent, known.severity) == (loss.extent, loss.severity);
+    }
+    if !is_known {
+        absences.push(loss);
     }
 }

@@ -131,6 +131,9 @@ fn describe_doubt(doubt: Doubt) -> &'static str {
         Doubt::ExpirySkew => {
             "whether the oldest few seconds of messages expired before `max_age` was raised"
         }
+        Doubt::CreationTime => {
+            "whether these streams were created again, or a restart has changed their creation time (nats-server 2.15 keeps it)"
+        }
         Doubt::NearLimit => "whether a limit or a purge has removed the oldest messages",
         Doubt::Jobs => "whether workers have finished all jobs that are gone",
         Doubt::Transient => {

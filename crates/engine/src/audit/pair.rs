@@ -112,8 +112,8 @@ impl<'a> Pair<'a> {
         let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
             return;
         };
-        if let Reader::Account(connection) = self.reader
-            && is_set_back(connection, info).await
+        if let Reader::Account { login, .. } = self.reader
+            && is_set_back(login, info).await
         {
             let what = "it was set back with its upstream, and counts more messages than it has";
             let extent = Extent::of_messages(info.state.last_seq < self.backup.last_sequence);

@@ -12,7 +12,11 @@ use lifeboat_archive::internal::model::continuity::{CopyPosition, Sighting};
 /// How streams are read.
 #[derive(Clone, Copy)]
 pub(super) enum Reader<'a> {
-    Account(&'a Connection),
+    Account {
+        login: &'a Connection,
+        /// The name of the account, in a command for all accounts.
+        name: Option<&'a str>,
+    },
     /// The system account reads no messages.
     System(SystemView<'a>),
 }
@@ -34,6 +38,8 @@ impl SystemView<'_> {
         sighting.read_at_ns = Some(self.survey.time_ns);
         let key = StreamKey::new(self.id, info.name());
         sighting.allows_resets = self.survey.has_replica_on(&key, &RESETS_CONSUMERS_SINCE);
+        sighting.rules.moves_creation_time &=
+            !self.survey.has_replica_on(&key, &DATES_RESTORES_SINCE);
         if let Some(seen) = self.survey.streams.get(&key) {
             sighting.counts.subjects = Some(seen.subjects);
             sighting.end.time_ns = seen.last_time_ns();
@@ -56,10 +62,14 @@ impl SystemView<'_> {
 }
 
 impl<'a> Reader<'a> {
+    pub(super) fn of_login(login: &'a Connection) -> Self {
+        Self::Account { login, name: None }
+    }
+
     pub(super) fn inquire(self, stream: &StreamFacts, info: &'a StreamInfo) -> Inquiry<'a> {
         let copies = full_copies(&stream.consumers);
         let mut inquiry = match self {
-            Self::Account(login) => Inquiry::new(
+            Self::Account { login, .. } => Inquiry::new(
                 Some(login),
                 info,
                 sight_stream(info, login.max_payload() as u64),
@@ -77,15 +87,18 @@ impl<'a> Reader<'a> {
     /// Returns the name of a stream in options.
     pub(super) fn label(self, stream: &str) -> String {
         match self {
-            Self::Account(_) => stream.to_owned(),
-            Self::System(view) => format!("{}/{stream}", view.name),
+            Self::Account { name: None, .. } => stream.to_owned(),
+            Self::Account {
+                name: Some(name), ..
+            }
+            | Self::System(SystemView { name, .. }) => format!("{name}/{stream}"),
         }
     }
 
     /// Whether a restore is known to give a stream a new creation time. Lists of streams lack the version of their server.
     pub(super) fn dates_restores(self, info: &StreamInfo) -> bool {
         match self {
-            Self::Account(_) => info.reported_version() >= Some(DATES_RESTORES_SINCE),
+            Self::Account { .. } => info.reported_version() >= Some(DATES_RESTORES_SINCE),
             Self::System(view) => {
                 let key = StreamKey::new(view.id, info.name());
                 view.survey.has_replica_on(&key, &DATES_RESTORES_SINCE)

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 use super::absence::{Absence, AbsenceKind};
-use super::absences::find_absences_through;
+use super::absences::find_absences;
 use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
 use super::candidates::{Reading, read_earlier_gaps};
 use super::confirmation::Confirmation;
@@ -98,7 +98,7 @@ impl SavedAccount {
         if facts.streams.is_empty() && self.is_empty() {
             facts.check_unanswered(NO_BACKUP);
         }
-        self.compare_through(Reader::Account(connection), facts, &NameFilter::default())
+        self.compare_through(Reader::of_login(connection), facts, &NameFilter::default())
             .await
     }
 
@@ -142,7 +142,7 @@ impl SavedAccount {
         backups
             .rejected
             .retain(|one| one.stream.as_ref().is_none_or(|name| names.matches(name)));
-        let mut absences = find_absences_through(reader, facts, &self.found.contents).await;
+        let mut absences = find_absences(reader, facts, &self.found.contents).await;
         // Only the search of a system knows whose a rejected backup is.
         if let Reader::System(_) = reader {
             absences.extend(self.find_unsaved_losses(facts, names));

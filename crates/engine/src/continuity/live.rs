@@ -5,8 +5,8 @@ use time::OffsetDateTime;
 
 use crate::copies::StreamKey;
 use crate::jetstream::{
-    ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
-    receives_all,
+    ConsumerInfo, ConsumerList, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE, StreamInfo,
+    StreamState, reader_of, receives_all,
 };
 use lifeboat_archive::internal::model::continuity::{
     Counts, CurrentPosition, Mark, Rules, Sighting, Worker,
@@ -55,6 +55,8 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
         read_at_ns: own_time_ns(),
         rules: Rules {
             max_payload,
+            moves_creation_time: !info.is_clustered()
+                && info.reported_version() < Some(DATES_RESTORES_SINCE),
             ..rules_of(info)
         },
         limits_digest: info.config.as_object().map(digest_of_limits),

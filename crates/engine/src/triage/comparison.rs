@@ -105,7 +105,8 @@ impl Situation {
             if let Some(read) = by_logins.remove(id) {
                 late.extend(read.is_none().then_some(name));
                 for check in read.unwrap_or_default().add_to(&mut absences) {
-                    for bucket in check.streams.iter().filter(|_| check.lacks_keys()) {
+                    for label in check.streams.iter().filter(|_| check.lacks_keys()) {
+                        let bucket = label.rsplit('/').next().unwrap_or(label);
                         let key = StreamKey::new(id, bucket);
                         self.note_sample(&key, &key, backups);
                     }
@@ -162,8 +163,9 @@ impl Situation {
         let reads = for_each_account(logins.map(|(id, login)| async move {
             let found = &backups.accounts.get(id)?.found;
             let is_compared = |name: &str| !self.is_set_back(&StreamKey::new(id, name));
-            let reading =
-                LoginLosses::read(login, self.facts_of_account(id).streams, found, is_compared);
+            let name = self.names.get(id).unwrap_or(id);
+            let streams = self.facts_of_account(id).streams;
+            let reading = LoginLosses::read(login, name, streams, found, is_compared);
             let losses = match Instant::now() < deadline {
                 true => timeout_at(deadline, reading).await.ok(),
                 false => None,

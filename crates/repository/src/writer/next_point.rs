@@ -267,6 +267,7 @@ fn carry_over(point: &mut Point, state: &State, previous: &Point, changes: &Chan
                     point_before: previous.number,
                     messages_before,
                     lost_messages: loss.messages,
+                    is_exact: loss.is_exact,
                     doubtful_messages: loss.doubtful_messages,
                     lost_consumers: loss.consumers,
                     follows_edit: loss.follows_edit,

@@ -127,7 +127,8 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
         config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
         await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 25})
         await servers.expect(0, point)
-        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 5})
+        await shop.publish("ORDERS", 20)
+        await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 100})
         await servers.expect(
             0, "audit --repo r --context shop --details", "an edit of the limits"
         )

@@ -1,20 +1,17 @@
 //! Accounts for the removed messages of a stream whose limits were edited between two sightings.
 //!
-//! Either set of limits can have removed a message, so the tighter one of each kind counts. A restore point has only a digest of the
-//! earlier limits, but its content bounds them: a stream that had 500 messages had no `max_msgs` below 500.
+//! Either set of limits can have removed a message, so the tighter one of each kind counts. An old restore point has only a digest
+//! of the earlier limits, but its content bounds them: a stream that had 500 messages had no `max_msgs` below 500.
 
 use super::sighting::{EarlierLimits, Sighting};
 use crate::model::Retention;
 use crate::model::config::RetentionPolicy;
 
-/// An edit that divides a limit by more than this looks like a wrong unit, such as seconds for minutes.
-const MAX_TUNING: u64 = 50;
-
 /// The limits that explain the most removals.
 pub(super) struct TightestLimits {
     /// What these leave unexplained is lost, whatever the edit was. It is empty if the limits can have been anything.
     pub(super) possible: Vec<Retention>,
-    /// The same, unless the edit has added, lifted or slashed a limit, or was undone again. What these leave unexplained is suspect.
+    /// The same, unless the edit has added, lifted or lowered a limit, or was undone again. What these leave unexplained is suspect.
     pub(super) likely: Vec<Retention>,
 }
 
@@ -26,7 +23,7 @@ impl TightestLimits {
                 let policies = [limits.policy, now.policy];
                 Self {
                     possible: with_policies(&tighter(limits, now), policies),
-                    likely: with_policies(&tuned(limits, now), policies),
+                    likely: with_policies(limits, policies),
                 }
             }
             EarlierLimits::Digest => {
@@ -80,22 +77,6 @@ fn of_same_kinds(limits: &Retention, other: &Retention) -> Retention {
         per_subject: other.per_subject.and(limits.per_subject),
         bytes: other.bytes.and(limits.bytes),
         age_ns: other.age_ns.and(limits.age_ns),
-    }
-}
-
-/// Like [`tighter`], without the limits that are new or far lower than before.
-fn tuned(earlier: &Retention, now: &Retention) -> Retention {
-    let least = |earlier: Option<u64>, now: Option<u64>| {
-        let earlier = earlier?;
-        let tuned = now.filter(|now| now.saturating_mul(MAX_TUNING) >= earlier);
-        Some(tuned.map_or(earlier, |now| now.min(earlier)))
-    };
-    Retention {
-        policy: now.policy,
-        messages: least(earlier.messages, now.messages),
-        per_subject: least(earlier.per_subject, now.per_subject),
-        bytes: least(earlier.bytes, now.bytes),
-        age_ns: least(earlier.age_ns, now.age_ns),
     }
 }
 

@@ -3,6 +3,7 @@
 //! The creation time is no identity: a wiped replica keeps it, and a restart can change it. The times of messages are.
 
 use super::limits::is_expiry_skew;
+use super::rules::Rules;
 use super::sighting::{LEADER_SKEW_NS, Mark, Sighting};
 use super::verdict::{Doubt, Parting, Relation};
 use crate::Sequences;
@@ -26,10 +27,12 @@ pub fn relate(earlier: &Sighting, later: &Sighting) -> Relation {
         || (later.counts.messages > 0 && later.counts.first_sequence <= earlier.newest())
     {
         Relation::Unknown(Doubt::UnreadMessages)
-    } else if is_recreated(earlier, later) && !may_have_caught_up(earlier, later) {
-        Relation::Parted(Parting::Recreated)
-    } else {
+    } else if !is_recreated(earlier, later) || may_have_caught_up(earlier, later) {
         Relation::Unknown(Doubt::NoCommonMessage)
+    } else if later.rules.moves_creation_time && can_replace_all(&later.rules) {
+        Relation::Unknown(Doubt::CreationTime)
+    } else {
+        Relation::Parted(Parting::Recreated)
     }
 }
 
@@ -68,6 +71,11 @@ pub fn has_expired(earlier: &Sighting, later: &Sighting) -> bool {
         && times.is_some_and(|(end_ns, age_ns)| {
             Some(end_ns.saturating_add_unsigned(age_ns)) <= later.read_at_ns
         })
+}
+
+/// Whether publishers alone can make a stream remove all of its earlier messages.
+fn can_replace_all(rules: &Rules) -> bool {
+    !rules.is_queue() && (rules.replaces_values() || rules.can_remove_oldest())
 }
 
 /// Servers keep the time of the last message when that is gone, and a restore brings the time back.

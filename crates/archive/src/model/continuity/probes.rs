@@ -27,16 +27,15 @@ pub fn wanted(earlier: &Sighting, later: &Sighting) -> Vec<Probe> {
     }
     let rules = &later.rules;
     let ledger = explain(earlier, later);
-    let is_recreated = relate(earlier, later) == Relation::Parted(Parting::Recreated);
+    let is_recreated = matches!(
+        relate(earlier, later),
+        Relation::Parted(Parting::Recreated) | Relation::Unknown(Doubt::CreationTime)
+    );
     let has_changed = ledger != Ledger::default();
     let has_inner_gaps = later.counts.gaps() > 0 && later.counts.first_sequence <= earlier.newest();
     let compares_keys =
         rules.replaces_values() && (has_changed || (has_inner_gaps && later.live.is_none()));
-    let is_suspect = ledger.lost > 0
-        || ledger
-            .undecided
-            .keys()
-            .any(|doubt| !doubt.is_routine() || *doubt == Doubt::Rollup);
+    let is_suspect = !ledger.is_routine() || ledger.count(Doubt::Rollup) > 0;
     let has_copies = later
         .workers
         .iter()

@@ -1,21 +1,29 @@
 //! Accounts for the messages that a stream has removed.
 
 use super::edits::TightestLimits;
+use super::history::relate;
 use super::limits::is_expiry_skew;
 use super::rules::StreamKind;
 use super::sighting::Sighting;
 use super::span::Span;
-use super::verdict::{Doubt, Ledger};
+use super::verdict::{Doubt, Ledger, Relation};
 use crate::model::Retention;
 
 /// Accounts for the earlier messages that are gone. The sightings must not have [other histories](super::find_other_history).
 pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
     let span = Span::new(earlier, later);
-    if earlier.has_other_limits_than(later) {
+    let mut ledger = if earlier.has_other_limits_than(later) {
         explain_edit(&span)
     } else {
         explain_span(&span)
+    };
+    // What looks like ordinary work is a loss if the new creation time is true.
+    if ledger.is_routine() && relate(earlier, later) == Relation::Unknown(Doubt::CreationTime) {
+        ledger = Ledger::default();
+        ledger.add_doubt(Doubt::CreationTime, span.removed.len());
     }
+    ledger.has_unsaved_removals = !span.removed.is_empty() && span.unseen() > 0;
+    ledger
 }
 
 /// Limits only leave a doubt then, because the edit can be the accident.

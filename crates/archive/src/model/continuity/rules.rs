@@ -42,6 +42,8 @@ pub struct Rules {
     pub is_replicated: bool,
     /// The server's limit for the size of a message.
     pub max_payload: u64,
+    /// Before 2.15, a server outside a cluster dates a stream anew after a restart, an update and another restart.
+    pub moves_creation_time: bool,
 }
 
 impl Rules {
@@ -57,6 +59,7 @@ impl Rules {
             is_mirror: StreamConfig::of(config).is_mirror(),
             is_replicated: StreamConfig::of(config).replicas() > 1,
             max_payload: u64::MAX,
+            moves_creation_time: false,
         }
     }
 

@@ -33,7 +33,7 @@ pub enum Doubt {
     RecreatedQueue,
     /// The oldest jobs are gone without deliveries, as after a partial purge, or after work and the reset of a consumer.
     ResetConsumer,
-    /// The limits were edited, and at most a new or a far lower one removes the messages.
+    /// The limits were edited, and at most a new or a lower one removes the messages.
     EditOrPurge,
     /// A full queue has evicted jobs that its consumer has not received, unless that was reset.
     EvictedJobs,
@@ -43,6 +43,8 @@ pub enum Doubt {
     UnseenDeletion,
     /// Another replica leads, whose timer had expired a few more messages before `max_age` was raised.
     ExpirySkew,
+    /// The stream has a new creation time and none of its messages, on a server that changes that time at a restart.
+    CreationTime,
     /// A limit of age, number or size can have been reached.
     NearLimit,
     /// Consumers can have finished the jobs.
@@ -68,7 +70,8 @@ impl Doubt {
             | Self::EvictedJobs
             | Self::EditedLimits
             | Self::UnseenDeletion
-            | Self::ExpirySkew => false,
+            | Self::ExpirySkew
+            | Self::CreationTime => false,
             Self::NearLimit
             | Self::Jobs
             | Self::Transient
@@ -101,11 +104,24 @@ pub struct Ledger {
     pub lost: u64,
     pub evidence: Evidence,
     pub undecided: BTreeMap<Doubt, u64>,
+    /// Whether messages are gone too that were published after the earlier sighting.
+    pub has_unsaved_removals: bool,
 }
 
 impl Ledger {
     pub fn count(&self, doubt: Doubt) -> u64 {
         self.undecided.get(&doubt).copied().unwrap_or(0)
+    }
+
+    /// Whether a healthy stream can have this ledger at every sighting.
+    pub(super) fn is_routine(&self) -> bool {
+        self.lost == 0 && self.undecided.keys().all(|doubt| doubt.is_routine())
+    }
+
+    /// Whether a number of lost messages is the whole loss, because ordinary work has removed all others.
+    pub fn is_exact(&self, messages: u64) -> bool {
+        let unexplained = self.undecided.values().copied();
+        !self.has_unsaved_removals && unexplained.fold(self.lost, u64::saturating_add) == messages
     }
 
     pub(super) fn add_doubt(&mut self, doubt: Doubt, messages: u64) {

@@ -115,11 +115,11 @@ impl Pair<'_> {
                 .map(|consumer| consumer.name.clone()),
         );
         let absences = find_among(&listed);
-        if let Reader::Account(connection) = self.reader
+        if let Reader::Account { login, .. } = self.reader
             && !absences.is_empty()
         {
             // The audit reports a list without a response elsewhere.
-            let names = connection.consumer_names(self.name).await;
+            let names = login.consumer_names(self.name).await;
             return names.map(|names| find_among(&names)).unwrap_or_default();
         }
         absences

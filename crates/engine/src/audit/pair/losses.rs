@@ -8,9 +8,13 @@ use crate::continuity::Verdict;
 use lifeboat_archive::internal::model::continuity::{
     Doubt, Evidence, Ledger, Parting, Relation, Sighting, is_recreated,
 };
-use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::{count, count_or_more};
 
 const RECREATED: &str = "it was created again or restored since its backup";
+
+fn figure(ledger: &Ledger, messages: u64, noun: &str) -> String {
+    count_or_more(messages, noun, ledger.is_exact(messages))
+}
 
 impl Pair<'_> {
     pub(super) fn messages_gone(self, what: &str, extent: Extent) -> Absence {
@@ -89,7 +93,7 @@ impl Pair<'_> {
         if ledger.lost == 0 {
             return self.describe_suspicion(ledger);
         }
-        let lost = count(ledger.lost, "message");
+        let lost = figure(ledger, ledger.lost, "message");
         let is_most = ledger.lost >= self.backup.messages.div_ceil(2);
         let unreplaced = "which no newer one has replaced, as after a rollback or a purge";
         let (what, is_most) = match &ledger.evidence {
@@ -140,24 +144,24 @@ impl Pair<'_> {
     /// These doubts are findings, because a deletion, a reset, an edit or a purge has certainly happened.
     fn describe_suspicion(self, ledger: &Ledger) -> Option<Absence> {
         if let jobs @ 1.. = ledger.count(Doubt::ResetConsumer) {
-            let loss = format!("it has lost {}", count(jobs, "message"));
+            let loss = format!("it has lost {}", figure(ledger, jobs, "message"));
             return Some(self.gone_unless_reset(&loss, Extent::Part));
         }
         let gone = |what: String| self.messages_gone(&what, Extent::Part);
         let absence = if let messages @ 1.. = ledger.count(Doubt::EditOrPurge) {
             gone(format!(
                 "it lacks {} that a purge or an edit of its limits has removed (a repair needs limits that have room for them)",
-                count(messages, "message")
+                figure(ledger, messages, "message")
             ))
         } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {
             gone(format!(
                 "it has dropped {} that its consumer has not received, and can have been full; check its limits",
-                count(jobs, "job")
+                figure(ledger, jobs, "job")
             ))
         } else if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
             gone(format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",
-                count(jobs, "message")
+                figure(ledger, jobs, "message")
             ))
             .doubted()
         } else if let jobs @ 1.. = ledger.count(Doubt::RecreatedQueue)
@@ -165,7 +169,7 @@ impl Pair<'_> {
         {
             gone(format!(
                 "{RECREATED}, and has lost {} that none of its consumers has received",
-                count(jobs, "message")
+                figure(ledger, jobs, "message")
             ))
             .doubted()
         } else {

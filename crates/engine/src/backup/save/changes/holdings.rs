@@ -68,9 +68,12 @@ pub(crate) struct Holdings {
     /// The time of the first message, as the server has reported it. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) first_time_ns: Option<i64>,
-    /// Only for a queue.
+    /// Only for a queue. An interest stream keeps a message until the slowest one has finished it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    workers: Vec<Worker>,
+    /// Points before version 5 of the repository format have only the first worker.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) worker: Option<Worker>,
+    worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
 }
@@ -103,7 +106,7 @@ impl Holdings {
         let undated = lasting
             .iter()
             .filter(|one| is_queue && one.created.is_none());
-        let worker = lasting.iter().copied().find_map(Worker::of);
+        let workers = lasting.iter().copied().filter(|_| is_queue);
         Self {
             consumers: lasting.iter().map(|one| one.name.clone()).collect(),
             positions: lasting
@@ -119,7 +122,8 @@ impl Holdings {
                 .age_ns
                 .and(state["first_ts"].as_str())
                 .and_then(parse_time_ns),
-            worker: worker.filter(|_| is_queue),
+            workers: workers.filter_map(Worker::of).collect(),
+            worker: None,
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
             subjects: state["num_subjects"].as_u64(),
@@ -172,7 +176,7 @@ impl Holdings {
         }
     }
 
-    /// A point knows one worker by its creation time, and a backup in a directory knows all workers by their names.
+    /// A point knows the workers by their creation times, and a backup in a directory by their names.
     pub(super) fn workers(&self) -> Vec<continuity::Worker> {
         let named = self.consumers.iter().map(|name| {
             let (acknowledged, _, sequence) = self.position(name).unwrap_or_default();
@@ -187,12 +191,16 @@ impl Holdings {
                 ..Default::default()
             }
         });
-        let dated = self.worker.map(|worker| continuity::Worker {
-            created_ns: Some(worker.created_ns),
-            sequence: worker.sequence,
-            deliveries: Some(worker.deliveries),
-            ..Default::default()
-        });
+        let dated = self
+            .workers
+            .iter()
+            .chain(&self.worker)
+            .map(|worker| continuity::Worker {
+                created_ns: Some(worker.created_ns),
+                sequence: worker.sequence,
+                deliveries: Some(worker.deliveries),
+                ..Default::default()
+            });
         named.chain(dated).collect()
     }
 

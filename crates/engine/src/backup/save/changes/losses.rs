@@ -9,11 +9,13 @@ use lifeboat_archive::internal::model::continuity::{Doubt, Ledger, Probe, Sighti
 pub struct Loss {
     /// The least number of messages.
     pub messages: u64,
-    /// Whether a new or far lower limit can have removed some of them.
+    /// Whether it has lost no more than these, or than the doubtful ones.
+    pub is_exact: bool,
+    /// Whether a new or lower limit can have removed some of them.
     pub follows_edit: bool,
     /// The jobs that are gone, unless a consumer has received them that was reset or created again since.
     pub doubtful_messages: u64,
-    /// The messages that ordinary work or a loss has removed, such as after a limit was tuned. They are no incident.
+    /// The messages that ordinary work or a loss has removed, such as before a limit was raised. They are no incident.
     pub undecided_messages: u64,
     /// The durable consumers. A name that begins with `*` was [concealed](super::baseline::Baseline::conceal_consumers).
     pub consumers: Vec<String>,
@@ -38,6 +40,10 @@ impl Loss {
                 + ledger.count(Doubt::ResetConsumer)
                 + ledger.count(Doubt::EvictedJobs);
         }
+        self.is_exact = ledger.is_exact(match self.messages {
+            0 => self.doubtful_messages,
+            messages => messages,
+        });
         let unusual = ledger
             .undecided
             .iter()
