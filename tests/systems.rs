@@ -508,6 +508,7 @@ cases! {
     archive_keeps_what_its_upstream_has_removed,
     unknown_header_is_refused_with_a_restore_beside_it,
     stream_leaves_memory_only_on_request,
+    replaced_memory_stream_leaves_nothing_on_disk,
 }
 
 cases! {

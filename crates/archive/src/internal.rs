@@ -17,7 +17,9 @@ pub(crate) use super::stats::Stats;
 pub use super::stream_state::{StreamState, time_text};
 pub use super::supplement::Supplement;
 pub use super::visitor::{StreamMeta, VisitResult, VisitStop};
-pub use super::write::{Stream, empty_tar, write_gzipped, write_message_archive, write_tar};
+pub use super::write::{
+    Stream, empty_message_archive, empty_tar, write_gzipped, write_message_archive, write_tar,
+};
 pub(crate) use super::write::{copy_blocks, write_directory};
 pub use super::{Archive, ArchiveError, Defects, Level, Message, Scan};
 

@@ -36,6 +36,16 @@ pub struct StreamState {
     pub consumer_count: u64,
 }
 
+impl StreamState {
+    pub(crate) fn unused() -> Self {
+        Self {
+            first_ts: zero_time(),
+            last_ts: zero_time(),
+            ..Self::default()
+        }
+    }
+}
+
 fn zero_time() -> String {
     String::from("0001-01-01T00:00:00Z")
 }

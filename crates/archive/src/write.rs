@@ -116,6 +116,11 @@ pub fn empty_tar(meta: &StreamMeta) -> Result<Vec<u8>> {
     })
 }
 
+/// Returns the message archive of a stream that has never had a message or a consumer.
+pub fn empty_message_archive() -> Result<Vec<u8>> {
+    MessageArchiveWriter::begin(Vec::new(), &StreamState::unused(), &[], 0)?.finish()
+}
+
 fn write_framed_tar<W: Write + Send + 'static>(
     output: W,
     made_at_ns: i64,

@@ -263,3 +263,17 @@ async def stream_leaves_memory_only_on_request(path: Path) -> None:
         await servers.expect(15, KEEP, "--set storage=file")
         await servers.expect(0, f"{KEEP} --set storage=file")
         assert await shop.read("CACHE") == payloads
+
+
+async def replaced_memory_stream_leaves_nothing_on_disk(path: Path) -> None:
+    async with shop_servers(path, "2.15.1") as servers:
+        shop = await start(servers)
+        await shop.create("CACHE", storage="memory")
+        payloads = await shop.publish("CACHE", 2)
+        await servers.expect(0, f"backup stream CACHE b {SHOP}")
+        await servers.expect(0, f"restore stream b --if-exists replace {SHOP}")
+        assert await shop.read("CACHE") == payloads
+        assert not list(path.glob("n1/jetstream/*/streams/*"))
+        system = await servers.login("sys")
+        health = await system.request("$SYS.REQ.SERVER.PING.HEALTHZ")
+        assert health["data"]["status"] == "ok", health

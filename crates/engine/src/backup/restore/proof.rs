@@ -19,7 +19,8 @@ use crate::backup::plan::placement::Placement;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::{NO_TIER, placeholder_of};
 use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning};
-use lifeboat_archive::internal::{StreamMeta, empty_tar};
+use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::{StreamMeta, empty_message_archive, empty_tar};
 
 /// How long the upload of the empty stream may take, and so may its deletion.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -121,7 +122,7 @@ impl RestoreJob<'_> {
             }
         }
         let config = json!(meta.config);
-        let archive = run_blocking(move || empty_tar(&meta)).await??;
+        let archive = run_blocking(move || test_archive(&meta)).await??;
         let outcome = match self.request_test_upload(&name, config).await {
             Ok(transfer) => send_test_upload(transfer, &name, archive).await,
             Err(error) if error.is_rejection() => return Ok(TestUpload::Impossible(error)),
@@ -149,6 +150,16 @@ impl RestoreJob<'_> {
             }
             response => response,
         }
+    }
+}
+
+/// A server unpacks a tar onto its disk, also for a memory stream. The directory then outlives the deletion of that stream,
+/// and the server is unhealthy. All servers that restore memory streams accept a message archive.
+fn test_archive(meta: &StreamMeta) -> Result<Vec<u8>> {
+    if StreamConfig::of(&meta.config).is_in_memory() {
+        Ok(empty_message_archive()?)
+    } else {
+        Ok(empty_tar(meta)?)
     }
 }
 
