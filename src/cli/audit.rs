@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
+use lifeboat_archive::internal::model::parse_duration;
 
 use super::shared::{dismissal, pattern};
 use super::{Allow, AnyLogins, Names, Output, with_examples};
@@ -39,7 +40,7 @@ pub(crate) struct Audit {
         long,
         value_name = "TIME",
         requires = "sources",
-        value_parser = humantime::parse_duration
+        value_parser = parse_duration
     )]
     pub max_age: Option<Duration>,
     /// Accept in this run only what these streams or consumers lack; can be repeated
@@ -63,7 +64,7 @@ pub(crate) struct Audit {
     #[arg(long, value_name = "OPERATIONS", default_value_t = 0)]
     pub max_lag: u64,
     /// Maximum time since the leader heard from a replica, such as 10s
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub max_last_seen: Option<Duration>,
     /// Write the findings as OpenMetrics text, for a textfile collector
     #[arg(long, value_name = "FILE")]

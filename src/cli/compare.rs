@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use lifeboat_archive::internal::model::parse_duration;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Conditions, after a comma:
@@ -51,7 +52,7 @@ pub(crate) struct Compare {
 
 pub(super) fn time_limit(text: &str) -> Result<Duration, String> {
     const YEAR: Duration = Duration::from_secs(365 * 86_400);
-    let limit = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let limit = parse_duration(text).map_err(|error| error.to_string())?;
     (limit <= YEAR)
         .then_some(limit)
         .ok_or_else(|| String::from("the limit is one year"))

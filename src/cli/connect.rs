@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use lifeboat_archive::internal::model::parse_duration;
 
 /// Returns a command with only the options that all commands with a connection share.
 pub fn connection_options() -> Command {
@@ -100,7 +101,7 @@ pub(crate) struct Connect {
         long,
         value_name = "TIME",
         env = "NATS_TIMEOUT",
-        value_parser = humantime::parse_duration
+        value_parser = parse_duration
     )]
     pub timeout: Option<Duration>,
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use lifeboat_archive::internal::model::parse_duration;
 
 pub(super) const EXPLORE_HELP: &str = "\
 Examples:
@@ -38,13 +39,13 @@ pub(crate) struct DrillExplore {
     ///
     /// Afterwards, running reductions are completed, and new defects are measured on all versions. That can take longer
     /// than the drawing; --time-limit ends it.
-    #[arg(long = "for", value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration)]
     pub time: Option<Duration>,
     /// End the whole command after this time, and report what it has found
     ///
     /// Running drills are cancelled, which takes a few seconds. The result names the unfinished work, and the command
     /// that continues it.
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub time_limit: Option<Duration>,
     /// Number of random drills to run before failures are reduced
     ///

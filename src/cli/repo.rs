@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand};
+use lifeboat_archive::internal::model::parse_duration;
 use lifeboat_repository::internal::Moment;
 use time::OffsetDateTime;
 
@@ -96,7 +97,7 @@ pub(crate) struct RepoPrune {
     #[command(flatten)]
     pub location: Location,
     /// Keep every moment of this time restorable, such as 30d
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub keep: Option<Duration>,
     /// Keep the points from this number on, for a repository whose times are wrong
     #[arg(long, value_name = "NUMBER", conflicts_with = "keep")]
@@ -147,10 +148,10 @@ pub(crate) struct ToRepo {
     #[arg(long, value_name = "ADDRESS", requires = "every", conflicts_with = "directory", value_parser = listen_address)]
     pub listen: Option<SocketAddr>,
     /// With --every, exit with 14 when rounds still fail this long after the last one that succeeded, such as 10m
-    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = parse_duration)]
     pub give_up_after: Option<Duration>,
     /// With --every, remove old points like `repo prune --keep`, such as 30d
-    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", requires = "every", conflicts_with = "directory", value_parser = parse_duration)]
     pub keep: Option<Duration>,
     /// Encrypt a new repository to this public key of age; can be repeated
     #[arg(
@@ -226,7 +227,7 @@ pub(crate) fn moment(text: &str) -> Result<Moment, &'static str> {
     if let Some(period) = Period::parse(text) {
         return Ok(Moment::Time(period.start));
     }
-    let age = humantime::parse_duration(text.strip_suffix("ago").unwrap_or(text).trim()).ok();
+    let age = parse_duration(text.strip_suffix("ago").unwrap_or(text).trim()).ok();
     let time = age.and_then(|age| OffsetDateTime::now_utc().checked_sub(age.try_into().ok()?));
     time.map(Moment::Time).ok_or(
         "expected a time with its zone, such as 2026-12-24T14:05:00Z or 2026-12-24T15:05+01:00; a duration, such \
@@ -249,7 +250,7 @@ fn listen_address(text: &str) -> Result<SocketAddr, String> {
 }
 
 fn interval(text: &str) -> Result<Duration, String> {
-    let interval = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let interval = parse_duration(text).map_err(|error| error.to_string())?;
     match interval < MIN_INTERVAL {
         true => Err(format!("the shortest interval is {MIN_INTERVAL:?}")),
         false => Ok(interval),

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use lifeboat_archive::internal::model::parse_duration;
 
 use super::{Connect, FromRepo, Names, Output, OverrideArgs, Reports, RuntimeArgs};
 
@@ -69,12 +70,12 @@ pub(crate) struct RestoreTestArgs {
     #[arg(long, value_name = "NUMBER", requires = "sample")]
     pub sample_seed: Option<u64>,
     /// Fail if the backup is older, such as 26h
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub max_age: Option<Duration>,
     /// Fail if the restore takes longer, such as 15m
     ///
     /// Measured from reading the first stream until all streams are restored and compared.
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub max_recovery_time: Option<Duration>,
     /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]

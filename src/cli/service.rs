@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{ArgGroup, Args, ValueEnum};
+use lifeboat_archive::internal::model::parse_duration;
 
 use super::{Reports, ServerArgs};
 use crate::service::ServiceDrill;
@@ -147,7 +148,7 @@ fn dependency(text: &str) -> Result<Dependency, String> {
 
 fn duration(text: &str) -> Result<Duration, &'static str> {
     let allowed = Duration::from_secs(1)..=Duration::from_hours(1);
-    let duration = humantime::parse_duration(text)
+    let duration = parse_duration(text)
         .ok()
         .filter(|duration| allowed.contains(duration));
     duration.ok_or("expected a duration from 1s to 1h, such as 30s or 3m")

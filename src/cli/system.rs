@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgGroup, Args};
+use lifeboat_archive::internal::model::parse_duration;
 
 use super::logins::SystemLogin;
 use super::shared::{dismissal, pattern};
@@ -36,7 +37,7 @@ pub(crate) struct SystemConnect {
     #[arg(long, value_name = "FILE")]
     pub tlsca: Option<PathBuf>,
     /// Timeout of a request, such as 5s
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
     #[command(flatten)]
     pub system: SystemLogin,
@@ -103,7 +104,7 @@ pub(crate) struct Triage {
 }
 
 fn triage_limit(text: &str) -> Result<Duration, String> {
-    let limit = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let limit = parse_duration(text).map_err(|error| error.to_string())?;
     (10..=3600)
         .contains(&limit.as_secs())
         .then_some(limit)

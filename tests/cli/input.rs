@@ -65,6 +65,9 @@ async fn set_reads_sizes_and_names_the_unit_of_durations() {
         assert_eq!(info.config["max_bytes"], bytes, "{set}");
         context.api("STREAM.DELETE.S", &json!({})).await.unwrap();
     }
+    let _restored = restore("max_age=110s").expect_code(0);
+    let info = context.connection.stream_info("S").await.unwrap();
+    assert_eq!(info.config["duplicate_window"], 110_000_000_000_u64);
 }
 
 fn write_config(context: &TestContext, name: &str, config: &Value) {

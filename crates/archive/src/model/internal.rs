@@ -7,6 +7,7 @@ pub use super::consumer::{
     is_durable, is_short_lived, starts_at_end,
 };
 pub use super::digest::Digest;
+pub use super::duration::{DurationError, parse_duration};
 pub use super::encoding::{decode_pem, decode_text};
 pub use super::identity::{Identity, Life, Origin, parse_time_ns};
 pub use super::message::{Fingerprint, StoredMessage};

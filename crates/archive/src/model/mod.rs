@@ -4,6 +4,7 @@ pub(crate) mod config;
 mod consumer;
 pub(crate) mod continuity;
 mod digest;
+mod duration;
 pub(crate) mod effects;
 mod encoding;
 pub(crate) mod finding;

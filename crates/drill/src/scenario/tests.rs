@@ -288,8 +288,10 @@ fn wrong_streams_are_rejected() {
         ("config = { max_msgs = \"many\" }", "`max_msgs` is a number"),
         (
             "config = { duplicate_window = \"soon\" }",
-            "`duplicate_window` is a duration such as",
+            "`duplicate_window`: soon is not a duration such as",
         ),
+        ("config = { max_age = 3600 }", "for 3600 seconds, write 1h"),
+        ("config = { max_age = \"5M\" }", "write `m` for minutes"),
         (
             "config = { retention = \"workqueue\" }",
             "consumed and lost messages look the same",

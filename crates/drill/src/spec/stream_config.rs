@@ -7,9 +7,7 @@ use serde_json::{Map, Value};
 use super::at::{At, Result};
 use crate::model::StreamSource;
 use lifeboat_archive::internal::model::config::{ConfigKind, FieldType};
-use lifeboat_archive::internal::model::{
-    Retention, SizeUnits, SubjectPattern, did_you_mean, parse_size,
-};
+use lifeboat_archive::internal::model::{Retention, SubjectPattern, did_you_mean};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;
@@ -44,12 +42,7 @@ pub(crate) fn fields_of(config: &Config) -> Map<String, Value> {
     let fields = config.iter();
     fields
         .map(|(key, value)| {
-            let number = match type_of(key) {
-                Some(FieldType::Size) => bytes_of(value),
-                Some(FieldType::Period) => nanoseconds_of(value),
-                Some(_) | None => None,
-            };
-            let value = number.map_or_else(|| value.clone(), Value::from);
+            let value = without_unit(key, value).unwrap_or_else(|_| value.clone());
             ((**key).clone(), value)
         })
         .collect()
@@ -63,25 +56,12 @@ fn type_of(name: &str) -> Option<FieldType> {
     ConfigKind::Stream.field(name).map(|field| field.field_type)
 }
 
-/// Reads a limit in bytes, or with the units of `--set`.
-fn bytes_of(value: &Value) -> Option<i64> {
-    let parsed = || {
-        parse_size(value.as_str()?, SizeUnits::Binary)?
-            .try_into()
-            .ok()
-    };
-    value.as_i64().or_else(parsed)
-}
-
-fn nanoseconds_of(value: &Value) -> Option<i64> {
-    let parsed = || {
-        humantime::parse_duration(value.as_str()?)
-            .ok()?
-            .as_nanos()
-            .try_into()
-            .ok()
-    };
-    value.as_i64().or_else(parsed)
+/// Returns a size or a duration as the server takes it, and any other value unchanged.
+fn without_unit(name: &str, value: &Value) -> std::result::Result<Value, String> {
+    match type_of(name) {
+        Some(field_type @ (FieldType::Size | FieldType::Period)) => field_type.convert(value),
+        Some(_) | None => Ok(value.clone()),
+    }
 }
 
 /// Checks fields and returns them as the server takes them.
@@ -142,14 +122,7 @@ fn check_value(key: &At<String>, value: &Value) -> Result<()> {
     if NUMBERS.contains(&name) && !value.is_i64() {
         return Err(key.error(format!("`{name}` is a number")));
     }
-    if matches!(field_type, Some(FieldType::Size)) && bytes_of(value).is_none() {
-        let message = format!("`{name}` is a number of bytes, or a size such as `64MiB`");
-        return Err(key.error(message));
-    }
-    if matches!(field_type, Some(FieldType::Period)) && nanoseconds_of(value).is_none() {
-        let message = format!("`{name}` is a duration such as \"10s\", or a number of nanoseconds");
-        return Err(key.error(message));
-    }
+    without_unit(name, value).map_err(|reason| key.error(format!("`{name}`: {reason}")))?;
     Ok(())
 }
 

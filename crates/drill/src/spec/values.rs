@@ -12,7 +12,7 @@ use semver::Version;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use lifeboat_archive::internal::model::{self, SizeUnits, did_you_mean};
+use lifeboat_archive::internal::model::{self, SizeUnits, did_you_mean, parse_duration};
 
 /// Implements a value that is read from a string, with its JSON schema.
 macro_rules! from_string {
@@ -67,10 +67,12 @@ impl Default for Within {
 }
 
 fn parse_time(text: &str) -> Result<Duration, String> {
-    let time = humantime::parse_duration(text).ok();
-    time.filter(|time| !time.is_zero()).ok_or_else(|| {
-        format!("`{text}` is not a duration above zero, such as `500ms`, `30s` or `2m`")
-    })
+    let expected = format!("`{text}` is not a duration above zero, such as `500ms`, `30s` or `2m`");
+    match parse_duration(text) {
+        Ok(time) if time.is_zero() => Err(expected),
+        Ok(time) => Ok(time),
+        Err(error) => Err(format!("{expected}: {error}")),
+    }
 }
 
 /// A size, such as `64MiB`.

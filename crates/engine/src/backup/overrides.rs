@@ -66,8 +66,20 @@ impl Overrides {
         for (field, value) in &self.set {
             config.insert(field.clone(), value.clone());
         }
+        if self.sets("max_age") && !self.sets("duplicate_window") {
+            fit_duplicate_window(&mut config);
+        }
         remove_marker(&mut config);
         Ok(config)
+    }
+}
+
+/// Servers reject a duplicate window above `max_age`, and shorten their default one in the same way.
+fn fit_duplicate_window(config: &mut Map<String, Value>) {
+    let nanoseconds = |field: &str| config.get(field).and_then(Value::as_u64).unwrap_or(0);
+    let max_age_ns = nanoseconds("max_age");
+    if (1..nanoseconds("duplicate_window")).contains(&max_age_ns) {
+        config.insert(String::from("duplicate_window"), Value::from(max_age_ns));
     }
 }
 

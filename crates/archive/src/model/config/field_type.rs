@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::model::duration::parse_duration;
 use crate::model::size::{SizeUnits, parse_size};
 
 /// Servers reject shorter durations in `max_age` and the other limits of a stream (`stream.go`).
@@ -46,7 +47,7 @@ impl FieldType {
                 .map(Value::from)
                 .ok_or_else(|| format!("{text} is not a size such as 10MiB")),
             (Self::Duration | Self::Period, _) => {
-                let duration = humantime::parse_duration(text)
+                let duration = parse_duration(text)
                     .map_err(|error| format!("{text} is not a duration such as 24h: {error}"))?;
                 let nanoseconds = i64::try_from(duration.as_nanos())
                     .map_err(|_| format!("{text} is too long; 0 means no limit"))?;
