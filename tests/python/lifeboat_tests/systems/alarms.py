@@ -203,6 +203,10 @@ async def full_stream_is_blocked_and_full_queue_is_unknown(path: Path) -> None:
 
 
 async def full_tier_is_found_on_three_nodes(path: Path) -> None:
+    async def is_usage_reported() -> None:
+        stored = (await shop.api("STREAM.INFO.ORDERS"))["state"]["bytes"]
+        assert (await shop.api("INFO"))["tiers"]["R3"]["storage"] >= 3 * stored
+
     async with Servers(path, 3, has_operator=True, accounts=SHOP) as servers:
         tier = {"disk_storage": 10**6, "mem_storage": -1, "streams": -1, "consumer": -1}
         content = {"limits": limits(False) | {"tiered_limits": {"R3": tier}}}
@@ -217,6 +221,7 @@ async def full_tier_is_found_on_three_nodes(path: Path) -> None:
             assert "tier" not in (await servers.expect(0, command)).stdout
 
         await shop.publish_until_rejected("ORDERS")
+        await until(is_usage_reported)
         for command in (AUDIT, SYSTEM_AUDIT, TRIAGE):
             await servers.expect(10, command, "tier R3 of")
 
