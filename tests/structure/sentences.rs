@@ -35,6 +35,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     // Libraries, container engines and Kubernetes.
     "crates/drill/src/scenario/mistakes/syntax.rs",
     "crates/engine/src/config_files/nack.rs",
+    "crates/engine/src/jetstream/tls.rs",
     "crates/kubernetes/",
     "crates/repository/src/error.rs",
     "harness/src/runtime/container/volume.rs",
