@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::document::{DocumentError, read_document};
 use super::staging::Staging;
-use crate::model::config::StreamConfig;
+use crate::model::config::{ConsumerConfig, StreamConfig};
 use crate::model::{SequencePair, count, is_short_lived};
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 
@@ -78,7 +78,7 @@ impl SavedConsumer {
     /// The leader of a replicated consumer reports the replicated position, but also counts the deliveries after it. These can
     /// reach up to the last sequence of the stream.
     pub fn describe_skipped(&self, stream: StreamConfig<'_>, last_sequence: u64) -> Option<String> {
-        let replicas = self.config.get("num_replicas").and_then(Value::as_u64);
+        let replicas = ConsumerConfig::of(&self.config).stated_replicas();
         let last_pending = if stream.replicas() > 1 && replicas != Some(1) {
             last_sequence.max(self.delivered.stream)
         } else {

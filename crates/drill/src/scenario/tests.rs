@@ -385,7 +385,7 @@ fn steps_on_mirrors_are_restricted() {
             "only from streams with publishers",
         ),
         (
-            "update = { stream = \"M\", config = { max_age = 5 } }",
+            "update = { stream = \"M\", config = { max_age = 5000000000 } }",
             "`max_age` can't be set here: the stream has to keep every message of ORDERS",
         ),
     ] {

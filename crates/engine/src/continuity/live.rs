@@ -46,6 +46,12 @@ pub(crate) fn first_time_ns(info: &StreamInfo) -> Option<i64> {
     info.state.first_ts?.unix_timestamp_nanos().try_into().ok()
 }
 
+/// A server outside a cluster can report itself as the leader, but names no cluster.
+fn moves_creation_time(info: &StreamInfo) -> bool {
+    let cluster = info.cluster.as_ref().and_then(|group| group.name.as_ref());
+    cluster.is_none_or(String::is_empty) && info.reported_version() < Some(DATES_RESTORES_SINCE)
+}
+
 /// Describes a stream by its state alone.
 pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
     let state = info.state;
@@ -55,8 +61,7 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
         read_at_ns: own_time_ns(),
         rules: Rules {
             max_payload,
-            moves_creation_time: !info.is_clustered()
-                && info.reported_version() < Some(DATES_RESTORES_SINCE),
+            moves_creation_time: moves_creation_time(info),
             ..rules_of(info)
         },
         limits_digest: info.config.as_object().map(digest_of_limits),

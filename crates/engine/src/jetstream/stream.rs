@@ -188,12 +188,6 @@ impl StreamInfo {
             .is_none_or(ClusterInfo::is_from_leader)
     }
 
-    /// A server outside a cluster can report itself as the leader, but names no cluster.
-    pub(crate) fn is_clustered(&self) -> bool {
-        let name = self.cluster.as_ref().and_then(|group| group.name.as_ref());
-        name.is_some_and(|name| !name.is_empty())
-    }
-
     pub(crate) fn settings(&self) -> StreamConfig<'_> {
         StreamConfig::of(&self.config)
     }
