@@ -63,7 +63,7 @@ fuzz_target!(|bytes: &[u8]| {
     for (format, archive) in &*ARCHIVES {
         intact_messages(bytes.to_vec(), "S", *format);
         let mut damaged = archive.clone();
-        for change in bytes.chunks_exact(4).take(16) {
+        for change in bytes.as_chunks::<4>().0.iter().take(16) {
             let at = usize::from(u16::from_le_bytes([change[0], change[1]])) % (damaged.len() + 1);
             let end = damaged.len().min(at + usize::from(change[3]));
             match change[2] % 4 {
