@@ -58,21 +58,28 @@ class Proxy:
     ) -> None:
         port = self.servers.processes["n1"].port
         from_server, to_server = await asyncio.open_connection("127.0.0.1", port)
+        ends = (OSError, asyncio.IncompleteReadError)
 
         async def forward_responses() -> None:
-            with contextlib.closing(to_client), contextlib.suppress(OSError):
-                info = json.loads((await from_server.readline()).removeprefix(b"INFO"))
-                to_client.write(f"INFO {json.dumps(info | self.greeting)}\r\n".encode())
-                while data := await from_server.read(65536):
-                    to_client.write(data)
+            with contextlib.closing(to_client), contextlib.suppress(*ends):
+                while line := await from_server.readline():
+                    to_client.write(await self.read_response(line, from_server))
 
         async def forward_requests() -> None:
-            ends = (OSError, asyncio.IncompleteReadError)
             with contextlib.closing(to_server), contextlib.suppress(*ends):
                 while line := await from_client.readline():
                     to_server.write(await self.read_frame(line, from_client))
 
         await asyncio.gather(forward_requests(), forward_responses())
+
+    async def read_response(self, line: bytes, reader: asyncio.StreamReader) -> bytes:
+        """Returns what the client gets. A server repeats its greeting after the login."""
+        if line.startswith(b"INFO"):
+            info = json.loads(line.removeprefix(b"INFO")) | self.greeting
+            return f"INFO {json.dumps(info)}\r\n".encode()
+        if line.startswith((b"MSG", b"HMSG")):
+            return line + await reader.readexactly(int(line.split()[-1]) + 2)
+        return line
 
     async def read_frame(self, line: bytes, reader: asyncio.StreamReader) -> bytes:
         """Returns what the server gets: the frame, or the error for its sender."""
