@@ -637,6 +637,6 @@ cases! {
     restored_mirror_gets_what_its_durable_consumer_has_passed,
     salvaged_jobs_ignore_the_acknowledgements_of_another_history,
     edited_backup_says_so_and_proves_no_deletion,
-    new_or_slashed_limit_is_reported_while_it_is_in_force,
+    new_or_lowered_limit_is_reported_while_it_is_in_force,
     purge_before_a_later_backup_names_the_earlier_one,
 }

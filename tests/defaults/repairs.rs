@@ -13,7 +13,7 @@ cases! {
     #[ignore = "slow"]
     last_good_is_refused_after_two_losses,
     old_incident_hides_no_later_messages,
-    slashed_limit_is_an_incident,
+    lowered_limit_is_an_incident,
     unselected_stream_is_restored_as_incomplete,
     #[ignore = "slow"]
     failing_stream_ends_backup_and_restore_with_12,

@@ -352,7 +352,7 @@ async fn new_values_of_one_key_hide_no_purge_of_the_others() {
         context
             .run("audit", 10)
             .stdout
-            .contains("lacks 10 messages")
+            .contains("lacks at least 10 messages")
     );
     assert_eq!(
         context.add_point_after_loss()["incidents"][0]["kind"],
@@ -406,7 +406,7 @@ async fn a_purged_queue_is_an_incident_and_a_finished_one_is_not(
     context.consume("S", "worker", 10, |_| true).await;
     context.api("STREAM.PURGE.S", &json!({})).await.unwrap();
     let audit = context.run("audit --fail-on warning", 10).stdout;
-    assert!(audit.contains("lost 20 messages"), "{audit}");
+    assert!(audit.contains("lost at least 20 messages"), "{audit}");
     assert_eq!(
         context.add_point_after_loss()["incidents"][0]["lost_messages"],
         20

@@ -110,7 +110,7 @@ async def further_loss_of_a_queue_is_not_accepted(path: Path) -> None:
         for command in commands:
             result = await servers.run(f"lifeboat {command}")
             assert result.code in (10, 11), result
-            assert "lost 10 messages" in result.stdout, result
+            assert "lost at least 10 messages" in result.stdout, result
         await servers.expect(0, "accept JOBS --context shop --backups b")
         await servers.expect(0, AUDIT)
 

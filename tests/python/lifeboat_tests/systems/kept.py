@@ -191,14 +191,13 @@ async def old_incident_hides_no_later_messages(path: Path) -> None:
         assert await shop.read("ORDERS") == orders
 
 
-async def slashed_limit_is_an_incident(path: Path) -> None:
+async def lowered_limit_is_an_incident(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
-        for stream, limit in (("ORDERS", 1000), ("TUNED", 10)):
-            await shop.create(stream, max_msgs=limit)
-            await shop.publish(stream, 10)
+        await shop.create("ORDERS", max_msgs=1000)
+        await shop.publish("ORDERS", 10)
         await servers.expect(0, POINT)
-        await update(shop, "TUNED", max_msgs=8)
+        await update(shop, "ORDERS", max_msgs=10)
         await servers.expect(0, POINT)
 
         await update(shop, "ORDERS", max_msgs=7)

@@ -33,8 +33,8 @@ async def purge_after_an_edit_of_the_limits_is_reported(path: Path) -> None:
             await place.back_up()
             await shop.publish("RING", 5)
             await update(shop, "RING", max_msgs=40)
-            await update(shop, "LOWERED", max_msgs=5)
-            await update(shop, "VALUES", max_msgs_per_subject=2)
+            await update(shop, "LOWERED", max_msgs=20)
+            await update(shop, "VALUES", max_msgs_per_subject=8)
             await update(shop, "ORDERS", max_bytes=2 * 10**9)
             assert await place.losses() == []
             await shop.api("STREAM.PURGE.ORDERS")
@@ -197,25 +197,23 @@ async def edited_backup_says_so_and_proves_no_deletion(path: Path) -> None:
         await servers.expect(0, "salvage whole edited --out saved", "10 messages")
 
 
-async def new_or_slashed_limit_is_reported_while_it_is_in_force(path: Path) -> None:
+async def new_or_lowered_limit_is_reported_while_it_is_in_force(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop, place = await start(servers), Place(servers, is_repository=False)
-        limits = {"TUNED": 40, "SLASHED": 1000, "NEW": -1}
+        limits = {"LOWERED": 40, "NEW": -1}
         for stream, limit in limits.items():
             await shop.create(stream, max_msgs=limit)
             await shop.publish(stream, 20)
         await place.back_up()
 
         triage = f"triage {place.options}"
-        await update(shop, "TUNED", max_msgs=5)
-        await servers.expect(0, triage, "TUNED (15 in its backup of", "--keep-newer")
-        for stream in ("SLASHED", "NEW"):
+        for stream in limits:
             await update(shop, stream, max_msgs=5)
         await servers.expect(
             11,
             triage,
             "shop/NEW: it differs",
-            "shop/SLASHED: it differs",
+            "shop/LOWERED: it differs",
             "it lacks 15 messages",
         )
 
