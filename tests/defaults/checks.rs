@@ -5,6 +5,7 @@ cases! {
     purge_is_found_by_the_slowest_consumer,
     work_of_a_fast_and_a_slow_consumer_is_no_loss,
     lowered_limit_is_a_loss_once_it_removes_messages,
+    shorter_history_is_a_loss_and_a_longer_one_is_not,
     purge_of_a_subject_is_counted_exactly,
     purge_of_unsaved_messages_is_a_lower_bound,
     creation_time_that_a_restart_has_moved_is_no_incident,

@@ -78,6 +78,20 @@ async def lowered_limit_is_a_loss_once_it_removes_messages(path: Path) -> None:
         await expect_loss(servers, " 12 messages", "an edit of its limits")
 
 
+async def shorter_history_is_a_loss_and_a_longer_one_is_not(path: Path) -> None:
+    async with Servers(path, accounts=SHOP) as servers:
+        shop = await start(servers)
+        await shop.create("KV_carts", max_msgs_per_subject=5, allow_rollup_hdrs=True)
+        await put(shop, "KV_carts", "ab" * 6)
+        await save(servers)
+        await put(shop, "KV_carts", "a")
+        await update(shop, "KV_carts", max_msgs_per_subject=8)
+        for source in SOURCES:
+            await servers.expect(0, f"audit --context shop {source}")
+        await update(shop, "KV_carts", max_msgs_per_subject=2)
+        await expect_loss(servers, "an edit of its limits")
+
+
 async def purge_of_a_subject_is_counted_exactly(path: Path) -> None:
     """The later messages hide 4 of the 7 from the counts."""
     async with Servers(path, accounts=SHOP) as servers:

@@ -4,7 +4,7 @@ use super::edits::TightestLimits;
 use super::history::relate;
 use super::limits::is_expiry_skew;
 use super::rules::StreamKind;
-use super::sighting::Sighting;
+use super::sighting::{EarlierLimits, Sighting};
 use super::span::Span;
 use super::verdict::{Doubt, Ledger, Relation};
 use crate::model::Retention;
@@ -30,13 +30,17 @@ pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
 fn explain_edit(span: &Span<'_>) -> Ledger {
     let count_lost = |candidates: Vec<Retention>| {
         let counts = candidates.into_iter().map(|limits| {
+            let keeps_history = matches!(
+                &span.earlier.limits,
+                EarlierLimits::Known(earlier) if earlier.per_subject == limits.per_subject
+            );
             let mut later = span.later.clone();
             later.rules.limits = limits;
             // The keys were compared under the current limits.
             later.answers.keys = None;
             let edited = Span {
                 is_edited: true,
-                may_trim_subjects: span.later.rules.limits.per_subject.is_some(),
+                may_trim_subjects: !keeps_history && span.later.rules.limits.per_subject.is_some(),
                 ..Span::new(span.earlier, &later)
             };
             explain_span(&edited).lost
