@@ -256,16 +256,24 @@ async def failing_stream_ends_backup_and_restore_with_12(path: Path) -> None:
 
 
 async def skipped_pending_message_is_reported(path: Path) -> None:
-    async with shop_servers(path, VERSIONS[1]) as servers:
-        shop = await start(servers)
-        await shop.create("ORDERS")
-        await add_worker(shop, "ORDERS", ack_wait=600 * 10**9)
-        await servers.expect(0, POINT)
+    async def move_floor_past_pending_message() -> None:
+        """The server can also end the purged delivery first, and keep its floor."""
         for subject in "aba":
             await put(shop, f"ORDERS.{subject}", subject)
         pending = [await pull(shop, "ORDERS") for _ in range(3)]
         await shop.api("STREAM.PURGE.ORDERS", {"filter": "ORDERS.b"})
         await pending[2].ack_sync(10)
+        info = await shop.api("CONSUMER.INFO.ORDERS.worker")
+        if info["ack_floor"]["stream_seq"] < info["delivered"]["stream_seq"]:
+            await pending[0].ack_sync(10)
+            raise AssertionError(info)
+
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        await add_worker(shop, "ORDERS", ack_wait=600 * 10**9)
+        await servers.expect(0, POINT)
+        await until(move_floor_past_pending_message)
         await servers.expect(0, POINT)
 
         await servers.expect(12, RESTORE, "worker skips at least 1 message")
