@@ -30,7 +30,8 @@ async def point_has_the_limits_that_were_set_during_its_round(path: Path) -> Non
         for name in ("LESS", "MORE"):
             await publish_random(client, f"{name}.other", 10)
         edits, proxy.rule = {"LESS": 3, "MORE": 10}, edit_after_first_read
-        assert (await servers.expect(0, backup)).json["incidents"] == []
+        incidents = (await servers.expect(10, backup)).json["incidents"]
+        assert [row["stream"] for row in incidents] == ["LESS"], incidents
         assert not edits
         saved = await read_account(client)
         await servers.rebuild()
