@@ -143,7 +143,8 @@ class Events:
         config["description"] = self._unique(OWN)
         if name in LIMITS:
             limit, values = LIMITS[name]
-            config[limit] = self.rng.choice(values)
+            earlier, config[limit] = config[limit], self.rng.choice(values)
+            self.has_disaster |= config[limit] < earlier
             self.log[-1] += f", {limit} {config[limit]}"
         client.request(f"STREAM.UPDATE.{name}", config)
 
