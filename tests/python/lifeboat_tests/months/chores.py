@@ -7,12 +7,12 @@ import asyncio
 from lifeboat_tests.months.shop import SECOND, Shop, in_seconds
 from lifeboat_tests.systems.plain import until
 
-#: The field of each stream that is edited, and its two values.
+#: The field of each stream that is raised, and by how much. A lowered limit loses data.
 LIMITS = {
-    "TICKS": ("max_age", {2 * SECOND, 60 * SECOND}),
-    "RING": ("max_msgs", {20, 40}),
-    "SIZED": ("max_bytes", {5000, 8000}),
-    "KV_config": ("max_msgs_per_subject", {2, 5}),
+    "TICKS": ("max_age", 58 * SECOND),
+    "RING": ("max_msgs", 5),
+    "SIZED": ("max_bytes", 1000),
+    "KV_config": ("max_msgs_per_subject", 1),
 }
 
 
@@ -21,15 +21,15 @@ async def update(shop: Shop, stream: str, **changes: object) -> None:
     await shop.client.api(f"STREAM.UPDATE.{stream}", config | changes)
 
 
-async def edit_limits(shop: Shop) -> None:
+async def raise_limits(shop: Shop) -> None:
     # These expire during the edit, on each replica by its own timer.
     for _ in range(50):
         await shop.client.client.publish("TICKS.now", b"tick")
         await asyncio.sleep(0.01)
     await asyncio.sleep(1.7)
-    for stream, (field, values) in LIMITS.items():
+    for stream, (field, increase) in LIMITS.items():
         config = (await shop.client.api(f"STREAM.INFO.{stream}"))["config"]
-        await update(shop, stream, **{field: min(values - {config[field]})})
+        await update(shop, stream, **{field: config[field] + increase})
 
 
 async def compact(shop: Shop) -> None:
@@ -97,7 +97,7 @@ async def upgrade(shop: Shop) -> None:
 
 #: One for each day.
 MONTH = [
-    *[edit_limits, elect] * 6,
+    *[raise_limits, elect] * 6,
     *[compact, exchange_consumers] * 4,
     *[pause_consumer, reset_consumers, restart] * 2,
     *[scale] * 3,

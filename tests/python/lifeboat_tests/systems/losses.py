@@ -379,7 +379,7 @@ async def work_and_limits_before_a_restore_are_no_loss(path: Path) -> None:
         shop, numbers = await servers.login("shop"), itertools.count()
         queue = Stream(shop, "JOBS", "queue", "none", random.Random(1))
         await queue.begin()
-        await shop.create("LOG", max_msgs=100)
+        await shop.create("LOG", max_msgs=6)
         await shop.create("KEY", max_msgs_per_subject=1)
         for name in ("LOG", "KEY"):
             await shop.publish(name, 10)
