@@ -15,7 +15,8 @@ AUDIT = "audit --fail-on warning --max-lag 100"
 CHECKS = [
     f"{AUDIT} {LOGINS} --backups nightly",
     f"triage {LOGINS} --backups nightly --repo repo --time-limit 2m",
-    f"{AUDIT} --sys-context sys --backups nightly --repo repo",
+    # After a restart of all servers, only a login could rule out a rollback.
+    f"{AUDIT} --sys-context sys --backups nightly --repo repo --allow no-login",
 ]
 KEPT_NIGHTS = 7
 #: The result, and three more.
