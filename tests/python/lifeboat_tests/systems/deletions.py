@@ -130,7 +130,11 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
         await shop.publish("ORDERS", 20)
         await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 100})
         await servers.expect(
-            0, "audit --repo r --context shop --details", "an edit of the limits"
+            0,
+            "audit --repo r --context shop --details",
+            "an edit of the limits",
+            "ORDERS (15 in its backup of",
+            "--keep-newer",
         )
         for number in (2, 3):
             await shop.create(f"S{number}")
