@@ -166,10 +166,9 @@ async fn a_consumer_shows_that_a_stream_with_a_new_creation_time_is_the_same() {
         .create_stream("S", 1, &json!({ "max_msgs": 3 }))
         .await;
     let (connection, node) = (&context.connection, context.cluster.node("n1"));
-    connection
-        .create_consumer("S", &json!({ "durable_name": "c" }))
-        .await
-        .unwrap();
+    // An unused consumer of all subjects would miss the evicted messages.
+    let consumer = json!({ "durable_name": "c", "filter_subject": "S.other" });
+    connection.create_consumer("S", &consumer).await.unwrap();
     context.publish_bulk("S", 3, 10).await;
     context.add_point();
     let mut before = connection.stream_info("S").await.unwrap();

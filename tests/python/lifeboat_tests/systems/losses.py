@@ -100,7 +100,13 @@ class Stream:
     async def go_on(self) -> None:
         if self.kind in ("log", "ring"):
             await self.call("CONSUMER.DELETE", ".guest")
-        if self.harm == "none":
+        if self.harm == "none" and self.kind in ("ring", "keys"):
+            # A worker that falls behind their limits would miss messages.
+            await self.work(30, 30)
+            for _ in range(self.chance.randint(0, 30)):
+                await self.publish(1, 1)
+                await self.work(1, 1)
+        elif self.harm == "none":
             await self.publish(0, 30)
             await self.work(0, 30)
         elif self.harm == "purge":
@@ -125,6 +131,8 @@ class Stream:
             await self.publish(9, 9)
             await self.work(0, 9)
         elif self.harm != "reset":
+            if self.kind == "ring":
+                await self.work(30, 30)
             await self.publish(20, 30)
             if gap := {"old-gap": 8, "new-gap": self.last - 3}.get(self.harm):
                 await self.call("STREAM.MSG.DELETE", seq=gap)
