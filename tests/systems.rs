@@ -640,3 +640,20 @@ cases! {
     new_or_lowered_limit_is_reported_while_it_is_in_force,
     purge_before_a_later_backup_names_the_earlier_one,
 }
+
+cases! {
+    stories:
+    requests_name_their_time_and_user,
+    #[ignore = "slow"]
+    requests_of_an_old_cluster_name_their_time_and_user,
+    directories_show_the_same_accidents,
+    announced_purge_is_a_loss_that_counts_would_hide,
+    messages_that_leave_before_their_consumer_are_lost,
+    #[ignore = "slow"]
+    restarts_and_restores_recreate_no_consumer,
+    encrypted_repository_shows_requests_only_with_its_key,
+    backup_without_the_permission_says_once_what_to_grant,
+    #[ignore = "slow"]
+    token_of_a_client_is_not_recorded,
+    account_with_a_leaf_connection_gets_no_subscription,
+}

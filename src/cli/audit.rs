@@ -35,6 +35,9 @@ pub(crate) struct Audit {
     /// The audit uses the newest point, and checks that its objects exist. `repo verify` reads them.
     #[arg(long, value_name = "LOCATION")]
     pub repo: Vec<String>,
+    /// File with private keys of an encrypted repository, to show who has caused an incident; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub identity: Vec<PathBuf>,
     /// Maximum age of a fresh backup, such as 26h [default: a week, if the stream has newer messages]
     #[arg(
         long,

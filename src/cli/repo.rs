@@ -58,6 +58,9 @@ pub(crate) struct RepoList {
     /// Number of points to show
     #[arg(long, value_name = "NUMBER", default_value_t = RepoList::DEFAULT_LIMIT, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub limit: u32,
+    /// File with private keys of an encrypted repository, to show the requests of clients; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub identity: Vec<PathBuf>,
     /// Print the result as a JSON object
     #[arg(long)]
     pub json: bool,

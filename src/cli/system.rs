@@ -87,7 +87,7 @@ pub(crate) struct Triage {
     pub allow_deletions: Vec<glob::Pattern>,
     #[command(flatten)]
     pub allow: super::Allow,
-    /// File with private keys of an encrypted repository, for the restores of the plan; can be repeated
+    /// File with private keys of an encrypted repository, for its requests and the restores of the plan; can be repeated
     #[arg(long, value_name = "FILE")]
     pub identity: Vec<PathBuf>,
     /// Print every line, even if nothing is wrong

@@ -1,6 +1,10 @@
 //! Finds the repository of an account inside that of its system, so that one location works for every command.
 
-use lifeboat_repository::internal::{Moment, Repository, RepositoryError, SystemRepository};
+use std::path::{Path, PathBuf};
+
+use lifeboat_repository::internal::{
+    Identities, Moment, Repository, RepositoryError, SystemRepository,
+};
 
 use super::Failure;
 use crate::exit::Exit;
@@ -97,4 +101,18 @@ impl StreamPlace {
             moment,
         })
     }
+}
+
+/// Reads the files of `--identity`, of which `-` is standard input.
+pub(super) fn read_identities(paths: &[PathBuf]) -> Result<Identities, RepositoryError> {
+    let mut identities = Identities::default();
+    for path in paths {
+        let is_input = path.as_os_str() == "-";
+        identities.append(Identities::read(if is_input {
+            Path::new("/dev/stdin")
+        } else {
+            path
+        })?);
+    }
+    Ok(identities)
 }

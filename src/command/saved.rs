@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::internal::{
-    Hold, Incident, IncidentKind, Moment, Repository, RepositoryError, StreamAtPoint,
+    Hold, Identities, Incident, Moment, Repository, RepositoryError, StreamAtPoint,
 };
 
 use super::Failure;
@@ -15,25 +15,19 @@ use lifeboat_archive::internal::files::{is_repository, is_system_repository};
 use lifeboat_archive::internal::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_engine::internal::audit::{
-    Absence, AbsenceKind, Backup, BackupContent, Confirmation, ConfirmationFile, Extent, Kind,
-    RejectedBackup, SavedAccount, SystemBackups, acceptance_of, find_backups_of,
+    Backup, BackupContent, Confirmation, ConfirmationFile, Kind, RejectedBackup, SavedAccount,
+    SystemBackups, find_backups_of,
 };
 use lifeboat_engine::internal::backup::for_each_account;
 
 const LATE: &str = "it was not read in time; raise --time-limit";
 
-/// What the open incidents of repositories are used for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Incidents {
-    AreFindings,
-    /// The point before each counts as an earlier backup.
-    AreBackups,
-}
-
 /// The places with backups.
 pub(super) struct Sources {
     directories: Vec<PathBuf>,
     repositories: Vec<String>,
+    /// The keys that open the requests in encrypted repositories.
+    identities: Identities,
     no_progress: bool,
 }
 
@@ -64,8 +58,13 @@ impl Sources {
         (!backups.is_empty() || !repo.is_empty()).then_some(Self {
             directories,
             repositories,
+            identities: Identities::default(),
             no_progress,
         })
+    }
+
+    pub(super) fn with_identities(self, identities: Identities) -> Self {
+        Self { identities, ..self }
     }
 
     pub(super) async fn read_account(
@@ -86,7 +85,8 @@ impl Sources {
             let location = &Box::pin(location_of(location, &origin)).await?;
             Box::pin(add_repository(
                 &mut saved,
-                (location, Incidents::AreFindings),
+                location,
+                &self.identities,
                 &origin,
                 names,
             ))
@@ -103,7 +103,6 @@ impl Sources {
     pub(super) async fn read_system(
         self,
         origin: Origin,
-        use_of: Incidents,
         within: Option<Duration>,
     ) -> Result<SystemBackups, Failure> {
         let (system, began) = (origin.clone(), tokio::time::Instant::now());
@@ -127,7 +126,12 @@ impl Sources {
                     Ok((none, Vec::new()))
                 })?;
         for location in &self.repositories {
-            let adding = Box::pin(add_accounts(&mut backups, (location, use_of), &origin));
+            let adding = Box::pin(add_accounts(
+                &mut backups,
+                location,
+                &self.identities,
+                &origin,
+            ));
             let reason = match within {
                 None => adding.await.map(|()| None)?,
                 Some(time) => match tokio::time::timeout_at(began + time, adding).await {
@@ -154,7 +158,8 @@ impl Sources {
 /// Adds the repository of a system, or of one of its accounts.
 async fn add_accounts(
     backups: &mut SystemBackups,
-    (location, use_of): (&str, Incidents),
+    location: &str,
+    identities: &Identities,
     system: &Origin,
 ) -> Result<(), Failure> {
     let all = &NameFilter::default();
@@ -198,7 +203,7 @@ async fn add_accounts(
         );
         origin.account = Some(id.clone());
         async move {
-            add_repository(&mut saved, (&own, use_of), &origin, all)
+            add_repository(&mut saved, &own, identities, &origin, all)
                 .await
                 .map(|()| (id, saved))
         }
@@ -225,10 +230,11 @@ fn reject(
     });
 }
 
-/// Adds the streams of the newest point, and its open incidents.
+/// Adds the streams of the newest point. The point before each open incident counts as an earlier backup.
 async fn add_repository(
     saved: &mut SavedAccount,
-    (location, use_of): (&str, Incidents),
+    location: &str,
+    identities: &Identities,
     account: &Origin,
     names: &NameFilter,
 ) -> Result<(), Failure> {
@@ -253,35 +259,35 @@ async fn add_repository(
     saved.holds.extend(describe_holds(&holds, location));
     let mut incidents = catalog.incidents().await?;
     incidents.retain(|one| names.matches(&one.stream));
-    let add =
-        |saved: &mut SavedAccount, name: &str, stream: Result<StreamAtPoint, _>, at| match stream {
-            Ok(stream) => saved.add_point(
-                name,
-                backup_of(&stream, location),
-                BackupContent::new(stream.content, identity),
-                at,
-            ),
-            Err(error) => reject(saved, location, Some(name.to_owned()), &error),
-        };
+    let add = |saved: &mut SavedAccount,
+               name: &str,
+               stream: Result<StreamAtPoint, _>,
+               at,
+               next: Option<&Incident>| match stream {
+        Ok(stream) => {
+            let backup = backup_of(&stream, location);
+            let mut content = BackupContent::new(stream.content, identity);
+            if let Some(incident) = next {
+                content =
+                    content.with_incident(backup.taken_at, incident.to_recorded_loss(identities));
+            }
+            saved.add_point(name, backup, content, at);
+        }
+        Err(error) => reject(saved, location, Some(name.to_owned()), &error),
+    };
     let streams = repository.streams(&point).await?.into_iter();
     for (name, stream) in streams.filter(|(name, _)| names.matches(name)) {
         let at = incidents
             .iter()
             .any(|one| one.stream == name)
             .then(|| String::from("latest"));
-        add(saved, &name, stream, at);
+        add(saved, &name, stream, at, None);
     }
-    if use_of == Incidents::AreFindings {
-        let absences = absences_of_all(&incidents, location);
-        saved.incidents.extend(absences);
-        return Ok(());
-    }
+    saved.incidents.extend(incidents.iter().flat_map(names_of));
     // `last-good` goes back to the first incident of a stream, which can be one that was recovered from long ago.
     let firsts = catalog.incidents_to_undo(names).await?;
     incidents.sort_by_key(|one| std::cmp::Reverse(one.point));
     let (incidents, skipped): (Vec<_>, Vec<_>) = incidents.into_iter().partition(is_needed());
-    let skipped = skipped.into_iter().map(|incident| incident.stream);
-    saved.skipped_incidents.extend(skipped);
     for incident in &incidents {
         let at = moment_before(incident, &firsts);
         let before = async {
@@ -293,12 +299,11 @@ async fn add_repository(
                 .await
         };
         if let Some(stream) = before.await.transpose() {
-            let time = stream.as_ref().ok().map(|one| one.at);
-            add(saved, &incident.stream, stream, Some(at));
-            if let Some((time, loss)) = time.zip(incident.describe_lost_messages()) {
-                saved.add_loss(&incident.stream, time, loss);
-            }
+            add(saved, &incident.stream, stream, Some(at), Some(incident));
         }
+    }
+    for incident in &skipped {
+        saved.add_older_incident(&incident.stream, incident.accidents(identities));
     }
     Ok(())
 }
@@ -343,45 +348,9 @@ fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
     }
 }
 
-fn absences_of_all(incidents: &[Incident], location: &str) -> Vec<Absence> {
-    let absences = incidents
-        .iter()
-        .flat_map(|incident| absences_of(incident, location));
-    absences.collect()
-}
-
-/// Each lost consumer is an absence of its own, as in the comparison with a backup.
-fn absences_of(incident: &Incident, location: &str) -> Vec<Absence> {
-    let stream = &incident.stream;
-    let mut absences = Vec::from_iter(incident.lost_consumers.iter().map(|name| {
-        let detail = format!(
-            "the stream has lost this consumer; `lifeboat restore consumer` gets it from point {} of {location}, or {}",
-            incident.point_before,
-            acceptance_of(&format!("{stream}/{name}"))
-        );
-        let mut absence = Absence::new(AbsenceKind::ConsumerGone, stream, detail);
-        absence.consumer = Some(name.clone());
-        absence
-    }));
-    if incident.has_lost_messages() {
-        let kind = match incident.kind == IncidentKind::Deleted {
-            true => AbsenceKind::StreamGone,
-            false => AbsenceKind::MessagesGone,
-        };
-        let detail = format!(
-            "{location}: {incident}; restore that point and take a backup, or {}",
-            acceptance_of(stream)
-        );
-        let mut absence = Absence::new(kind, stream, detail);
-        if incident.is_severe() && incident.messages_before > 0 {
-            absence.extent = absence.extent.max(Extent::Most);
-        }
-        let is_doubtful = !incident.is_severe() && incident.lost_messages == 0;
-        absences.push(if is_doubtful {
-            absence.doubted()
-        } else {
-            absence
-        });
-    }
-    absences
+/// Returns the names under which `lifeboat accept` closes the parts of an incident.
+fn names_of(incident: &Incident) -> impl Iterator<Item = (String, Option<String>)> {
+    let consumers = incident.lost_consumers.iter().cloned().map(Some);
+    let parts = consumers.chain(incident.has_lost_messages().then_some(None));
+    parts.map(|consumer| (incident.stream.clone(), consumer))
 }

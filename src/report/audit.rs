@@ -3,11 +3,12 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use lifeboat_archive::internal::model::accident::{Accident, order};
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{self, Allowances, Findings, Topic, topics};
 use lifeboat_engine::internal::audit::{
     Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
-    Unchecked, age, coverage, messages_since,
+    Unchecked, accidents_of, age, coverage, messages_since,
 };
 
 /// A finished audit.
@@ -28,6 +29,8 @@ pub(crate) struct AuditReport<'a> {
     /// Only in the audit of a system, whose `view` has no streams.
     pub(super) system: Option<&'a SystemAudit>,
     accounts: Vec<(&'a str, &'a AuditView<'a>)>,
+    /// Each after the name of its account in a system.
+    absences: Vec<(Option<&'a str>, &'a [Absence])>,
     pub(super) allowances: Allowances,
 }
 
@@ -71,7 +74,7 @@ impl Row<'_> {
 
 impl<'a> AuditReport<'a> {
     pub(crate) fn new(view: &'a AuditView<'a>, absences: &'a [Absence]) -> Self {
-        let absences = absences.iter().map(|one| Row {
+        let losses = absences.iter().map(|one| Row {
             severity: one.severity,
             kind: one.kind.to_string(),
             account: None,
@@ -97,13 +100,14 @@ impl<'a> AuditReport<'a> {
             topic: one.kind.topic(),
             is_allowed: false,
         });
-        let mut rows: Vec<_> = findings.chain(absences).collect();
+        let mut rows: Vec<_> = findings.chain(losses).collect();
         rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
         Self {
             view,
             rows,
             system: None,
             accounts: Vec::new(),
+            absences: vec![(None, absences)],
             allowances: Allowances::default(),
         }
     }
@@ -121,6 +125,7 @@ impl<'a> AuditReport<'a> {
                 ..row
             }));
             self.accounts.push((name, view));
+            self.absences.push((Some(name), &account.absences));
         }
         self.system = Some(system);
         self.with_system(&system.findings)
@@ -174,6 +179,19 @@ impl<'a> AuditReport<'a> {
         findings
             .chain(unchecked.iter().flat_map(Unchecked::findings))
             .collect()
+    }
+
+    /// Returns what has caused the losses, in the order of time.
+    pub(super) fn accidents(&self) -> Vec<Accident> {
+        let accidents = self.absences.iter().flat_map(|(account, absences)| {
+            accidents_of(*absences)
+                .into_iter()
+                .map(move |accident| match account {
+                    Some(account) => accident.in_account(account),
+                    None => accident,
+                })
+        });
+        order(accidents.collect())
     }
 
     /// Returns the number of findings with a severity.
@@ -235,6 +253,7 @@ impl<'a> AuditReport<'a> {
             "critical": self.count(Severity::Critical),
             "warnings": self.count(Severity::Warning),
             "notes": self.count(Severity::Note),
+            "accidents": self.accidents(),
             "findings": self.rows,
             "streams": streams.collect::<Vec<_>>(),
             "consumers": self.consumers(),

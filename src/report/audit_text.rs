@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lifeboat_archive::internal::model::accident::tell;
 use lifeboat_archive::internal::model::{count, list_names};
 use lifeboat_drill::internal::summary::fold_equal;
 use lifeboat_engine::internal::audit::{Severity, SystemAudit, Unchecked};
@@ -13,8 +14,9 @@ use super::layout::Detail;
 impl AuditReport<'_> {
     pub(crate) fn text(&self, detail: Detail) -> String {
         let mut lines = vec![self.answer()];
+        lines.extend(tell(&self.accidents()));
         lines.extend(finding_lines(&self.rows, detail));
-        lines.extend(self.unchecked().iter().map(unchecked_line));
+        lines.extend(unchecked_lines(&self.unchecked(), detail));
         lines.extend(self.system.into_iter().flat_map(quorum_lines));
         lines.join("\n")
     }
@@ -107,10 +109,8 @@ fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
 /// Shortens the details of a healthy result, because a daily page of them teaches users to skip the output.
 pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String> {
     const MAX_LINES: usize = 3;
-    let (routine, unusual): (Vec<_>, Vec<_>) = unchecked.iter().partition(|check| check.is_routine);
-    let mut lines: Vec<_> = unusual.into_iter().map(unchecked_line).collect();
+    let mut lines = unchecked_lines(unchecked, Detail::Brief);
     lines.extend(notes);
-    lines.extend(routine.into_iter().map(unchecked_line));
     if lines.len() > MAX_LINES {
         let hidden = lines.split_off(MAX_LINES - 1).len();
         lines.push(format!(
@@ -120,7 +120,15 @@ pub(super) fn abridge(unchecked: &[Unchecked], notes: Vec<String>) -> Vec<String
     lines
 }
 
-pub(super) fn unchecked_line(unchecked: &Unchecked) -> String {
+/// A brief report leaves out what no option would check.
+pub(super) fn unchecked_lines(unchecked: &[Unchecked], detail: Detail) -> Vec<String> {
+    let shown = unchecked
+        .iter()
+        .filter(|check| detail == Detail::Full || !check.is_routine);
+    shown.map(unchecked_line).collect()
+}
+
+fn unchecked_line(unchecked: &Unchecked) -> String {
     let label = if unchecked.no_response {
         "no answer"
     } else {

@@ -11,6 +11,7 @@ mod cluster;
 mod collection;
 mod comparison;
 pub(crate) mod differences;
+mod events;
 mod explore;
 mod json;
 mod junit;
@@ -49,6 +50,7 @@ pub(crate) use catalogue::{describe_definitions, drill_json, drills_on_terminal,
 pub(crate) use cluster::{align_lines, cluster_lines, workload_lines};
 pub(crate) use collection::{CollectedBackup, collection_text};
 pub(crate) use comparison::comparison_counts;
+pub(crate) use events::Events;
 pub(crate) use explore::{
     defect_draft, exploration_junit, exploration_markdown, exploration_text, rate_text,
 };

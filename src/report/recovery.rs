@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::layout::elapsed_text;
-use super::tally::{TallyRow, tally_json, with_tally_text};
+use super::tally::{TallyRow, tally_json, tally_text};
 use super::triage::brief_triage_text;
 use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::time_text;
@@ -16,11 +16,14 @@ use lifeboat_engine::internal::triage::{StreamTriage, Triage};
 const NANOSECONDS: i64 = 1_000_000_000;
 
 pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Duration) -> String {
-    let mut lines = vec![with_tally_text(
-        brief_triage_text(healthy),
-        &rows_of(recovery),
-    )];
+    let rows = rows_of(recovery);
+    let mut lines: Vec<_> = (!rows.is_empty())
+        .then(|| tally_text(&rows))
+        .into_iter()
+        .collect();
     lines.extend(remarks_of(recovery, healthy));
+    // The word "healthy" must not stand above a loss.
+    lines.push(brief_triage_text(healthy));
 
     let elapsed = elapsed_text(elapsed);
     lines.push(format!("The recovery took {elapsed}."));

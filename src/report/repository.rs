@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
+use super::events::Events;
 use super::{align_right, text_table};
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::count;
@@ -32,6 +33,7 @@ pub(crate) struct Listing {
     /// The streams of the last of these points.
     pub(crate) streams: BTreeMap<String, StreamAtPoint>,
     pub(crate) incidents: Vec<Incident>,
+    pub(crate) events: Events,
     pub(crate) damage: Vec<String>,
 }
 
@@ -127,7 +129,7 @@ pub(crate) fn moments_text(
 }
 
 pub(crate) fn listing_json(listing: &Listing) -> Value {
-    json!({
+    listing.events.add_to(json!({
         "encrypted": listing.is_encrypted,
         "numbers": ranges(&listing.numbers),
         "points": listing.points.iter().map(point_json).collect::<Vec<_>>(),
@@ -135,7 +137,7 @@ pub(crate) fn listing_json(listing: &Listing) -> Value {
         "streams": listing.streams,
         "incidents": listing.incidents,
         "damage": listing.damage,
-    })
+    }))
 }
 
 fn points_table(listing: &Listing) -> Table {
@@ -209,12 +211,7 @@ pub(crate) fn listing_text(listing: &Listing) -> String {
                 .map(|part| format!("incomplete: {part}")),
         );
     }
-    lines.extend(
-        listing
-            .incidents
-            .iter()
-            .map(|incident| format!("incident: {incident}")),
-    );
+    lines.extend(listing.events.lines());
     lines.extend(
         listing
             .damage

@@ -1,17 +1,20 @@
 //! Formats a triage: what has happened, what is at stake, and what to do.
 
-use super::audit_text::{abridge, meta_group_line, unchecked_line};
+use super::audit_text::{abridge, meta_group_line, unchecked_lines};
+use super::layout::Detail;
+use lifeboat_archive::internal::model::accident::tell;
 use lifeboat_archive::internal::model::list_names;
 use lifeboat_engine::internal::triage::{Case, Condition, Step, StreamTriage, Triage, Verdict};
 
 /// The most lines for the streams of one case. The last line then has all further streams.
 const MAX_LINES: usize = 6;
 
-pub(crate) fn triage_text(triage: &Triage) -> String {
+pub(crate) fn triage_text(triage: &Triage, detail: Detail) -> String {
+    let situation = situation_text(triage, detail);
     if triage.steps.is_empty() {
-        return situation_text(triage);
+        return situation;
     }
-    format!("{}\n\n{}", situation_text(triage), steps_text(triage))
+    format!("{situation}\n\n{}", steps_text(triage))
 }
 
 /// Formats the steps of a triage, with their answers.
@@ -20,12 +23,12 @@ pub(crate) fn steps_text(triage: &Triage) -> String {
 }
 
 /// Formats a triage without its steps.
-pub(crate) fn situation_text(triage: &Triage) -> String {
+pub(crate) fn situation_text(triage: &Triage, detail: Detail) -> String {
     let cases = triage
         .streams
         .chunk_by(|stream, next| stream.case == next.case);
     let mut streams: Vec<_> = cases.flat_map(case_lines).collect();
-    streams.extend(triage.unchecked.iter().map(unchecked_line));
+    streams.extend(unchecked_lines(&triage.unchecked, detail));
     let sections = [head_lines(triage), streams];
     let sections = sections.iter().filter(|lines| !lines.is_empty());
     Vec::from_iter(sections.map(|lines| lines.join("\n"))).join("\n\n")
@@ -37,7 +40,7 @@ pub(crate) fn brief_triage_text(triage: &Triage) -> String {
     if triage.verdict == Verdict::Healthy {
         lines.extend(abridge(&triage.unchecked, Vec::new()));
     } else {
-        lines.extend(triage.unchecked.iter().map(unchecked_line));
+        lines.extend(unchecked_lines(&triage.unchecked, Detail::Brief));
     }
     lines.join("\n")
 }
@@ -48,10 +51,9 @@ fn head_lines(triage: &Triage) -> Vec<String> {
         .iter()
         .map(|(name, state)| format!("{name} {state}"))
         .collect();
-    let mut lines = vec![
-        triage.summary.clone(),
-        format!("servers: {}", nodes.join(", ")),
-    ];
+    let mut lines = tell(&triage.accidents);
+    lines.push(triage.summary.clone());
+    lines.push(format!("servers: {}", nodes.join(", ")));
     if let Some(group) = triage.meta_group {
         let leader = triage.meta_leader.as_deref().unwrap_or("no server");
         lines.push(format!("{}; {leader} leads", meta_group_line(group)));
@@ -81,11 +83,19 @@ fn case_lines(streams: &[StreamTriage]) -> Vec<String> {
     let lines = reasons.iter().map(|(reason, alike)| {
         format!(
             "{:13} {}{reason}",
-            alike[0].case.to_string(),
+            case_text(alike[0]),
             list_names(alike.iter().map(|stream| stream.label()))
         )
     });
     lines.collect()
+}
+
+fn case_text(stream: &StreamTriage) -> String {
+    if stream.needs_choice {
+        String::from("needs-choice")
+    } else {
+        stream.case.to_string()
+    }
 }
 
 fn reason_of(stream: &StreamTriage) -> String {

@@ -7,6 +7,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_engine::internal::audit::ConfirmationFile;
 use rstest::rstest;
 use serde_json::{Value, json};
@@ -318,11 +319,23 @@ fn version_3_of_the_manifest_names_the_account() {
 
 #[test]
 fn version_4_of_the_manifest_marks_the_backup_of_a_drill() {
-    for (sample, is_marked) in [("manifest-3", false), ("manifest-4", true)] {
+    for (sample, is_marked) in [
+        ("manifest-3", false),
+        ("manifest-4", true),
+        ("manifest-5", false),
+    ] {
         let samples = Samples::of(sample);
         let notes = samples.call("verify stream --json").expect_code(0).json()["notes"].to_string();
         assert_eq!(notes.contains("--allow-drill-backup"), is_marked, "{notes}");
     }
+}
+
+#[test]
+fn version_5_of_the_manifest_dates_the_consumers() {
+    let directory = root().join("tests/compat/samples/manifest-5/backups/stream");
+    let manifest = BackupFiles::open(&directory).unwrap().manifest.unwrap();
+    assert_eq!(manifest.version, 5);
+    assert!(manifest.consumers_created["billing"] < manifest.taken_at);
 }
 
 /// Each sample accepts the purge of the 20 jobs of a queue.

@@ -45,5 +45,5 @@ cases! {
     samples_are_a_gap_between_a_restart_and_a_backup,
     older_incidents_are_a_gap,
     #[ignore = "slow"]
-    purge_that_work_has_hidden_is_a_gap_on_an_older_server,
+    purge_that_work_has_hidden_is_a_loss_on_an_older_server,
 }

@@ -48,12 +48,7 @@ async fn the_point_before_is_kept_and_has_to_be_chosen(#[case] disaster: Disaste
     }
     let result = context.add_point_after_loss();
     assert_eq!(result["incidents"][0]["point_before"], 2, "{result}");
-    assert!(
-        result["warnings"][0]
-            .as_str()
-            .unwrap()
-            .starts_with("stream S ")
-    );
+    assert!(result["warnings"][0].as_str().unwrap().starts_with("S "));
     assert_eq!(context.add_point()["warnings"], json!([]));
     context.run("repo prune --keep 0s", 0);
     assert_eq!(context.numbers(), [2, 4]);
@@ -122,7 +117,7 @@ async fn a_purge_is_undone_and_the_backups_continue() {
     );
     let dry_run = "restore stream S --at last-good --if-exists replace --dry-run";
     let plan = context.run(dry_run, 0).stderr;
-    assert!(plan.contains("to undo: stream S has lost 3"), "{plan}");
+    assert!(plan.contains("to undo: S lost 3"), "{plan}");
     context.run("restore stream S --at 1 --if-exists replace", 0);
     let result = context.add_point();
     assert_eq!(result["point"]["added_messages"], 5);
@@ -226,6 +221,7 @@ async fn a_small_loss_keeps_its_point_and_stops_no_export() {
         .unwrap();
     for _ in 0..2 {
         context.publish_bulk("S", 8, 10).await;
+        context.consume("S", "billing", 8, |_| true).await;
         assert_eq!(context.add_point()["incidents"], json!([]));
     }
     context.remove("S", 10).await;
@@ -247,7 +243,7 @@ async fn a_small_loss_keeps_its_point_and_stops_no_export() {
     assert_eq!(context.numbers(), [3, 4]);
     let warned = context.run("repo export newest", 12).stderr;
     assert!(
-        warned.contains("has lost consumer billing and 1 message"),
+        warned.contains("S lost 1 message") && warned.contains("consumer S/billing was deleted"),
         "{warned}"
     );
 }

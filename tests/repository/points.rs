@@ -390,7 +390,9 @@ fn the_fifth_format_opens() {
     };
     call(&["repo", "verify"]);
     let listed = call(&["repo", "list"]);
-    assert_eq!(listed["incidents"][0]["follows_edit"], true);
+    assert_eq!(listed["accidents"][0]["kind"], "limit-lowered");
+    assert_eq!(listed["accidents"][0]["client"]["user"], "app");
+    assert_eq!(listed["requests"][0]["operation"], "update");
     let exported = call(&["repo", "export", "out", "--at", "last-good"]);
     assert_eq!(exported["point"]["streams"]["S"]["messages"], 3);
 }

@@ -8,6 +8,7 @@ use crate::catalog::{Catalog, Moment};
 use crate::chain::{describe_stream, describe_streams};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::incident::{Incident, IncidentKind};
+use crate::keys::Identities;
 use crate::point::Point;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::model::{NameFilter, count};
@@ -252,8 +253,11 @@ pub(crate) fn find_open_losses(
         return Findings::default();
     }
     let describe = |incident: &Incident| {
-        Finding::new(topics::POINT_AFTER_LOSS, incident.describe(account))
-            .of_stream(&incident.stream)
+        Finding::new(
+            topics::POINT_AFTER_LOSS,
+            incident.describe(account, &Identities::default()),
+        )
+        .of_stream(&incident.stream)
     };
     incidents.iter().map(describe).collect()
 }
@@ -294,6 +298,8 @@ fn list(incidents: &[Incident], account: Option<&str>) -> String {
         ));
     }
     let shown = incidents.iter().skip(hidden);
-    lines.extend(shown.map(|incident| format!("  {}", incident.describe(account))));
+    lines.extend(
+        shown.map(|incident| format!("  {}", incident.describe(account, &Identities::default()))),
+    );
     lines.join("\n")
 }

@@ -13,7 +13,8 @@ use lifeboat_archive::internal::offline::sha256;
 
 /// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
 /// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message. Version 4 added
-/// recoveries and accepted losses. Version 5 added the limits of streams, and incidents that cover later losses.
+/// recoveries and accepted losses. Version 5 added the limits of streams, the progress of all
+/// consumers, the requests of clients, the damages of incidents, and incidents that cover later losses.
 const VERSION: u64 = 5;
 /// The most values in a document. Each needs over 100 bytes of memory.
 const MAX_VALUES: usize = 3_000_000;

@@ -4,10 +4,15 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
-use lifeboat_archive::internal::model::{count, count_or_more};
+use crate::keys::Identities;
+use crate::requests::StoredRequests;
+use lifeboat_archive::internal::model::accident::{
+    Accident, Damage, Figure, Operation, Period, Request, attribute, tell,
+};
+use lifeboat_archive::internal::model::count;
+use lifeboat_engine::internal::audit::{Extent, RecordedLoss, RecordedMessages, is_same_consumer};
 
 /// A stream has lost something. The point before is kept until the incident is closed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,12 +42,25 @@ pub struct Incident {
     /// Whether the number of lost messages, or else of doubtful ones, is the whole loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_exact: bool,
-    /// The consumers that it has lost then. An encrypted repository has a digest of each name, after a `*`.
+    /// The consumers that it has lost then, or that have lost their position. An encrypted repository has a digest of each name, after a `*`.
     #[serde(default)]
     pub lost_consumers: Vec<String>,
-    /// Whether a new or lower limit can have removed the messages.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub follows_edit: bool,
+    /// When the stream was read for the point before. This field and the next three are absent before version 5.
+    #[serde(
+        default,
+        with = "rfc3339::option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub intact_at: Option<OffsetDateTime>,
+    /// The number of the messages of the point before that are gone, for whatever reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gone_messages: Option<u64>,
+    /// What the two points show. It can have parts that the user has accepted since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) damages: Vec<Damage>,
+    /// The harmful requests between the two points.
+    #[serde(default, skip_serializing_if = "StoredRequests::is_empty")]
+    pub(crate) requests: StoredRequests,
     /// Whether it stands for the later losses of its stream too, because that has too many open incidents. A prune then keeps all
     /// points from the one before, until the user accepts the losses.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -77,14 +95,92 @@ impl Incident {
             || self.doubtful_messages > 0
     }
 
-    /// Describes it. In the repository of a system, `account` is the location of its account, whose points have other numbers
-    /// than those of the system.
-    pub fn describe(&self, account: Option<&str>) -> String {
-        let what = match self.kind {
-            IncidentKind::Deleted => String::from("was deleted or lost"),
-            IncidentKind::Replaced => String::from("was wiped, created again or restored"),
-            IncidentKind::Emptied | IncidentKind::Reduced => self.describe_loss() + ",",
+    /// Says what has happened. Without a key, the accidents of an encrypted repository lack their requests.
+    pub fn accidents(&self, identities: &Identities) -> Vec<Accident> {
+        let requests = self.requests.open(identities).unwrap_or_default();
+        let accidents = self.open_damages().map(|mut damage| {
+            damage.rename_consumer(|name| reveal_consumer(name, &requests));
+            self.accident_of(damage)
+        });
+        accidents
+            .flat_map(|accident| attribute(accident, &requests))
+            .collect()
+    }
+
+    /// Describes it for the comparison of its stream with the point before.
+    pub fn to_recorded_loss(&self, identities: &Identities) -> RecordedLoss {
+        let lost = self.lost_messages.max(self.doubtful_messages);
+        let has_lost_history = matches!(self.kind, IncidentKind::Deleted | IncidentKind::Replaced);
+        let is_most = self.is_severe() && self.messages_before > 0;
+        RecordedLoss {
+            accidents: self.accidents(identities),
+            messages: (has_lost_history || lost > 0).then(|| RecordedMessages {
+                extent: if is_most { Extent::Most } else { Extent::Part },
+                gone: (!has_lost_history).then(|| self.gone_messages.unwrap_or(lost)),
+                lost,
+            }),
+        }
+    }
+
+    /// Returns a damage for its messages, and one for each consumer. The other fields stand in for those that were not recorded.
+    fn open_damages(&self) -> impl Iterator<Item = Damage> {
+        let recorded = |consumer: Option<&str>| {
+            let mut damages = self.damages.iter();
+            damages
+                .find(|damage| damage.lost_consumer() == consumer)
+                .cloned()
         };
+        let has_lost_messages =
+            self.is_severe() || self.lost_messages > 0 || self.doubtful_messages > 0;
+        let of_messages = has_lost_messages.then(|| {
+            recorded(None).unwrap_or(match self.kind {
+                IncidentKind::Deleted => Damage::Gone,
+                IncidentKind::Replaced => Damage::Replaced,
+                IncidentKind::Emptied | IncidentKind::Reduced => Damage::MessagesGone,
+            })
+        });
+        let of_consumers = self.lost_consumers.iter().map(move |name| {
+            recorded(Some(name)).unwrap_or_else(|| Damage::ConsumerDeleted {
+                consumer: name.clone(),
+            })
+        });
+        of_messages.into_iter().chain(of_consumers)
+    }
+
+    fn accident_of(&self, damage: Damage) -> Accident {
+        let nanoseconds =
+            |time: OffsetDateTime| time.unix_timestamp_nanos().try_into().unwrap_or(i64::MAX);
+        let end_ns = nanoseconds(self.noticed_at);
+        let period = self.intact_at.map_or(Period::Before(end_ns), |start| {
+            Period::Between(nanoseconds(start), end_ns)
+        });
+        let figure = if damage.ends_history() {
+            Some(Figure::Saved(self.messages_before))
+        } else if damage.lost_consumer().is_some() {
+            None
+        } else {
+            Some(Figure::new(
+                self.lost_messages.max(self.doubtful_messages),
+                self.is_exact,
+            ))
+        };
+        Accident {
+            figure,
+            is_doubtful: figure.is_some() && self.lost_messages == 0 && self.doubtful_messages > 0,
+            ..Accident::new(&self.stream, damage, period)
+        }
+    }
+
+    /// Says what has happened, and which point has the stream from before. In the repository of a system, `account` is the location
+    /// of its account, whose points have other numbers than those of the system.
+    pub fn describe(&self, account: Option<&str>, identities: &Identities) -> String {
+        let mut accidents = self.accidents(identities);
+        for accident in &mut accidents {
+            accident
+                .figure
+                .take_if(|figure| matches!(figure, Figure::Saved(_)));
+        }
+        let story = tell(&accidents).join(" ");
         let (number, messages) = (self.point_before, count(self.messages_before, "message"));
         let remedy = match account {
             Some(location) => format!(
@@ -92,51 +188,34 @@ impl Incident {
             ),
             None => format!("point {number} has it with {messages}"),
         };
-        let noticed_at = self.noticed_at.format(&Rfc3339).unwrap_or_default();
         let later = if self.covers_later_losses {
             ", and its further losses are not listed"
         } else {
             ""
         };
-        format!(
-            "stream {} {what} before {noticed_at}{later}; {remedy}",
-            self.stream
-        )
+        format!("{}{later}; {remedy}", story.trim_end_matches('.'))
     }
+}
 
-    /// Describes the messages that it has counted as lost, or as doubtful, if there are any.
-    pub fn describe_lost_messages(&self) -> Option<String> {
-        let figure = |messages| count_or_more(messages, "message", self.is_exact);
-        match (self.lost_messages, self.doubtful_messages) {
-            (0, 0) => None,
-            (0, jobs) => Some(format!(
-                "{}, unless a consumer that was reset or created again since had received them (a purge or a full queue drops waiting jobs)",
-                figure(jobs)
-            )),
-            (lost, _) if self.follows_edit => Some(format!(
-                "{} to a purge or an edit of its limits",
-                figure(lost)
-            )),
-            (lost, _) => Some(format!("{} that its limits do not remove", figure(lost))),
-        }
-    }
-
-    fn describe_loss(&self) -> String {
-        let messages = self.describe_lost_messages().unwrap_or_default();
-        let consumers = match &self.lost_consumers[..] {
-            [name] if !name.starts_with('*') => format!("consumer {name}"),
-            all => count(all.len() as u64, "consumer"),
-        };
-        match (self.lost_messages, self.lost_consumers.len()) {
-            (_, 0) => format!("has lost {messages}"),
-            (0, _) => format!("has lost {consumers}"),
-            _ => format!("has lost {consumers} and {messages}"),
-        }
-    }
+/// An encrypted point has only the digest of a name, which its requests can have.
+fn reveal_consumer(name: &str, requests: &[Request]) -> String {
+    let revealed = requests
+        .iter()
+        .find_map(|request| match &request.operation {
+            Operation::DeleteConsumer { consumer } if is_same_consumer(consumer, name) => {
+                Some(consumer.as_str())
+            }
+            Operation::Purge { .. }
+            | Operation::DeleteMessages { .. }
+            | Operation::DeleteStream
+            | Operation::DeleteConsumer { .. }
+            | Operation::Update { .. } => None,
+        });
+    revealed.unwrap_or(name).to_owned()
 }
 
 impl fmt::Display for Incident {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.describe(None))
+        f.write_str(&self.describe(None, &Identities::default()))
     }
 }

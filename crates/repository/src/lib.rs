@@ -28,6 +28,7 @@ mod part;
 mod point;
 mod prune;
 mod repository;
+mod requests;
 mod scratch;
 mod store;
 mod system;

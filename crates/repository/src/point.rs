@@ -17,9 +17,12 @@ use crate::document::{self, POINTS};
 use crate::error::{RepositoryError, Result};
 use crate::hold::Hold;
 use crate::incident::Incident;
+use crate::keys::Identities;
 use crate::part::PartId;
+use crate::requests::StoredRequests;
 use crate::store::Store;
 use lifeboat_archive::internal::model::Origin;
+use lifeboat_archive::internal::model::accident::Request;
 use lifeboat_archive::internal::{Sequences, sequences_as_text};
 use lifeboat_engine::internal::backup::Baseline;
 
@@ -58,6 +61,9 @@ pub struct Point {
     pub(crate) unexplained: Vec<String>,
     /// The incidents so far, apart from those that a prune has taken over.
     pub(crate) incidents: Vec<Incident>,
+    /// The requests that the servers have announced since the previous point.
+    #[serde(default, skip_serializing_if = "StoredRequests::is_empty")]
+    pub(crate) requests: StoredRequests,
     /// The largest holds that no prune has taken over.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) holds: Vec<Hold>,
@@ -154,6 +160,16 @@ impl Point {
     /// Returns what this point and the earlier ones show about their account.
     pub fn owner(&self) -> &Origin {
         &self.owner
+    }
+
+    /// Whether it lists requests of clients.
+    pub fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
+    /// Returns the purges, updates and deletions since the previous point. Returns nothing if none of the keys opens them.
+    pub fn requests(&self, identities: &Identities) -> Option<Vec<Request>> {
+        self.requests.open(identities)
     }
 
     /// Returns the moment that a restore gives a stream.

@@ -5,7 +5,7 @@ mod record;
 use serde_json::json;
 
 use super::output::{print_result, start_output};
-use super::saved::{Incidents, Sources};
+use super::saved::Sources;
 use super::target::{SystemTarget, Target};
 use super::{Failure, Outcome};
 use crate::cli::Accept;
@@ -75,9 +75,7 @@ async fn in_system(
     recorder: &mut Recorder<'_>,
 ) -> Result<(), Failure> {
     let system = &target.system;
-    let backups = sources
-        .read_system(system.origin(), Incidents::AreFindings, None)
-        .await?;
+    let backups = sources.read_system(system.origin(), None).await?;
     let logins = target.log_in(Some(&backups)).await;
     let mut audit = audit_system(system, &logins, &SystemFilter::default(), Some(&backups)).await?;
     recorder

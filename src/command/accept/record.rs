@@ -11,7 +11,7 @@ use crate::command::saved::is_any_repository;
 use crate::ui;
 use lifeboat_archive::internal::model::Origin;
 use lifeboat_engine::internal::audit::{
-    Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups,
+    Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups, is_named, is_same_consumer,
 };
 
 /// The names that the user accepts, and what was recorded for them.
@@ -76,17 +76,13 @@ impl<'a> Recorder<'a> {
         let is_named =
             |absence: &Absence, patterns: &[Pattern]| absence.is_dismissed(account.name, patterns);
         self.unused.retain(|pattern| {
-            !absences
-                .iter()
-                .any(|absence| is_named(absence, std::slice::from_ref(pattern)))
+            let patterns = std::slice::from_ref(*pattern);
+            account.named_incidents(absences, patterns).is_empty()
+                && !absences.iter().any(|absence| is_named(absence, patterns))
         });
 
-        // A finding about a backup hides an incident of the same kind.
-        let incidents = account.saved.incidents.iter();
-        let incidents =
-            Vec::from_iter(incidents.filter(|incident| is_named(incident, self.patterns)));
-        let is_recordable =
-            |absence: &Absence| absence.backup().is_some() || incidents.contains(&absence);
+        let incidents = account.named_incidents(absences, self.patterns);
+        let is_recordable = |absence: &Absence| absence.backup().is_some();
         let accepted = Vec::from_iter(absences.extract_if(.., |absence| {
             is_named(absence, self.patterns) && is_recordable(absence)
         }));
@@ -95,7 +91,7 @@ impl<'a> Recorder<'a> {
             .filter(|absence| is_named(absence, self.patterns));
         self.refused
             .extend(refused.map(|absence| account.label(absence)));
-        if accepted.is_empty() {
+        if accepted.is_empty() && incidents.is_empty() {
             return Ok(());
         }
 
@@ -103,15 +99,17 @@ impl<'a> Recorder<'a> {
             account.add_to_directory(directory, &accepted)?;
         }
         Box::pin(account.add_to_repositories(&accepted, &incidents)).await?;
-        let summary = |absence: &Absence| match absence.backup() {
-            Some(_) => absence.summary(),
-            None => String::from("its incident is closed"),
-        };
-        self.accepted.extend(
-            accepted
-                .iter()
-                .map(|absence| (account.label(absence), summary(absence))),
-        );
+        let losses = accepted.iter();
+        self.accepted
+            .extend(losses.map(|absence| (account.label(absence), absence.summary())));
+        // A restored stream has no finding, although no point has closed its incident yet.
+        for (stream, consumer) in &incidents {
+            if accepted.iter().all(|absence| absence.stream != *stream) {
+                let label = account.label_of(stream, consumer.as_deref());
+                self.accepted
+                    .push((label, String::from("its incident is closed")));
+            }
+        }
         Ok(())
     }
 
@@ -138,12 +136,35 @@ impl<'a> Recorder<'a> {
 
 impl AuditedAccount<'_> {
     fn label(&self, absence: &Absence) -> String {
-        let parts = [
-            self.name,
-            Some(&absence.stream),
-            absence.consumer.as_deref(),
-        ];
-        Vec::from_iter(parts.into_iter().flatten()).join("/")
+        self.label_of(&absence.stream, absence.consumer.as_deref())
+    }
+
+    fn label_of(&self, stream: &str, consumer: Option<&str>) -> String {
+        let parts: Vec<_> = [self.name, Some(stream), consumer]
+            .into_iter()
+            .flatten()
+            .collect();
+        parts.join("/")
+    }
+
+    /// Returns the parts of open incidents that the patterns name. Only a finding has the name of a consumer in an encrypted repository.
+    fn named_incidents(
+        &self,
+        absences: &[Absence],
+        patterns: &[Pattern],
+    ) -> Vec<(String, Option<String>)> {
+        let named = self.saved.incidents.iter().filter(|(stream, consumer)| {
+            let alike = absences.iter().filter(|absence| absence.stream == *stream);
+            let found = alike
+                .filter_map(|absence| absence.consumer.as_deref())
+                .find(|name| {
+                    consumer
+                        .as_ref()
+                        .is_some_and(|consumer| is_same_consumer(consumer, name))
+                });
+            is_named(self.name, stream, found.or(consumer.as_deref()), patterns)
+        });
+        named.cloned().collect()
     }
 
     fn add_to_directory(&self, directory: &Path, absences: &[Absence]) -> Result<(), Failure> {
@@ -172,15 +193,11 @@ impl AuditedAccount<'_> {
     async fn add_to_repositories(
         &self,
         absences: &[Absence],
-        incidents: &[&Absence],
+        incidents: &[(String, Option<String>)],
     ) -> Result<(), Failure> {
         for location in self.saved.newest_points.keys() {
             let mut acceptance = Acceptance::default();
-            acceptance.incidents.extend(
-                incidents
-                    .iter()
-                    .map(|incident| (incident.stream.clone(), incident.consumer.clone())),
-            );
+            acceptance.incidents = incidents.to_vec();
             let losses = absences
                 .iter()
                 .filter_map(|absence| absence.confirmation_in_repository(&self.origin));

@@ -3,6 +3,7 @@
 use super::result::{findings_of, finish, rules_of};
 use crate::cli::Audit;
 use crate::command::output::start_output;
+use crate::command::repo_place::read_identities;
 use crate::command::report_files::MetricsFile;
 use crate::command::saved::Sources;
 use crate::command::{Failure, Outcome};
@@ -33,6 +34,7 @@ pub(super) async fn run(
     let backups = match Sources::new(&options.backups, &options.repo, options.output.no_progress) {
         Some(sources) => Some(
             sources
+                .with_identities(read_identities(&options.identity)?)
                 .read_account(connection.account_origin().await?, &names)
                 .await?,
         ),

@@ -4,8 +4,9 @@ use futures_util::future::OptionFuture;
 
 use super::result::{findings_of, finish, rules_of};
 use crate::cli::Audit;
+use crate::command::repo_place::read_identities;
 use crate::command::report_files::MetricsFile;
-use crate::command::saved::{Incidents, Sources};
+use crate::command::saved::Sources;
 use crate::command::target::SystemTarget;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
@@ -17,9 +18,11 @@ pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: Metrics
     let system = &target.system;
     let filter = SystemFilter::from(NameFilter::from(&options.names));
     let sources = Sources::new(&options.backups, &options.repo, options.output.no_progress);
-    let mut backups = OptionFuture::from(
-        sources.map(|all| all.read_system(system.origin(), Incidents::AreFindings, None)),
-    )
+    let identities = read_identities(&options.identity)?;
+    let mut backups = OptionFuture::from(sources.map(|all| {
+        all.with_identities(identities)
+            .read_system(system.origin(), None)
+    }))
     .await
     .transpose()?;
     if let Some(backups) = &mut backups {

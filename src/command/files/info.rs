@@ -74,6 +74,7 @@ pub(crate) async fn run(options: Info) -> Outcome {
 
 async fn show_repository(options: &Info) -> Outcome {
     let list = RepoList {
+        identity: Vec::new(),
         location: Location {
             repo: options.backup.display().to_string(),
         },

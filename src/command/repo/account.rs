@@ -14,9 +14,10 @@ use crate::command::Outcome;
 use crate::command::conclusion::Conclusion;
 use crate::command::offline::run_with_progress;
 use crate::command::output::{print_result, start_output};
+use crate::command::repo_place::read_identities;
 use crate::command::repo_source::Exported;
 use crate::exit::Exit;
-use crate::report::{self, Listing};
+use crate::report::{self, Events, Listing};
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::model::NameFilter;
@@ -57,6 +58,8 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
             point => listing.points.push(point?),
         }
     }
+    let identities = read_identities(&options.identity)?;
+    listing.events = Events::new(&listing.incidents, &listing.points, &identities, None);
     if let Some(name) = options.stream.clone() {
         let mut messages = BTreeMap::new();
         for point in &listing.points {

@@ -48,6 +48,7 @@ async fn list_stream(options: &RepoList, name: &str) -> Outcome {
     let place = StreamPlace::find(&options.location.repo, name, options.at).await?;
     ui::status(&format!("note: these are the points of {}", place.location));
     let options = RepoList {
+        identity: options.identity.clone(),
         location: Location {
             repo: place.location,
         },

@@ -14,11 +14,12 @@ use crate::cli::{RepoExport, RepoList, RepoPrune, RepoVerify};
 use crate::command::conclusion::Conclusion;
 use crate::command::offline::run_with_progress;
 use crate::command::output::print_result;
-use crate::command::repo_place::open_system;
+use crate::command::repo_place::{open_system, read_identities};
 use crate::command::repo_source::export_system;
 use crate::command::{Failure, Outcome, worst_exit};
 use crate::exit::Exit;
-use crate::{report, ui};
+use crate::report::{self, Events};
+use crate::ui;
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
@@ -32,6 +33,7 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
         repository.numbers().await?,
     );
     numbers.remove_range(last.number + 1..);
+    let identities = read_identities(&options.identity)?;
     let mut account_points = AccountPoints::default();
     let (mut lines, mut points, mut accounts) = (Vec::new(), Vec::new(), Map::new());
     for number in Vec::from_iter(numbers.iter().rev().take(options.limit as usize))
@@ -64,12 +66,16 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
             "account {name}: point {} of {location}",
             last.points[id]
         ));
-        let texts = incidents.iter().map(|one| one.describe(Some(&location)));
-        lines.extend(texts.map(|text| format!("  incident: {text}")));
-        accounts.insert(
-            name.to_owned(),
-            json!({ "repository": location, "point": last.points[id], "incidents": incidents }),
+        let events = Events::new(
+            &incidents,
+            account_points.with_requests(id),
+            &identities,
+            Some(&location),
         );
+        lines.extend(events.lines().iter().map(|line| format!("  {line}")));
+        let account =
+            json!({ "repository": location, "point": last.points[id], "incidents": incidents });
+        accounts.insert(name.to_owned(), events.add_to(account));
     }
     print_result(
         options.json,

@@ -15,11 +15,19 @@ pub(super) struct Totals {
     pub(super) added_bytes: u64,
 }
 
-/// The catalog of each account, and its last point that was read, by id.
+/// The points that were read, by the id of their account.
 #[derive(Default)]
-pub(super) struct AccountPoints(BTreeMap<String, (Catalog, Point)>);
+pub(super) struct AccountPoints {
+    last: BTreeMap<String, (Catalog, Point)>,
+    with_requests: BTreeMap<String, Vec<Point>>,
+}
 
 impl AccountPoints {
+    /// Returns the points of an account that list requests.
+    pub(super) fn with_requests(&self, id: &str) -> &[Point] {
+        self.with_requests.get(id).map_or(&[], Vec::as_slice)
+    }
+
     /// The points of the system have to come in their order. An account whose point is damaged counts as empty.
     pub(super) async fn sum_up(
         &mut self,
@@ -27,7 +35,7 @@ impl AccountPoints {
         point: &SystemPoint,
     ) -> Result<Totals, RepositoryError> {
         let reads = system.accounts(point).into_iter().map(|(id, _, location)| {
-            let (known, number) = (self.0.get(id).cloned(), point.points[id]);
+            let (known, number) = (self.last.get(id).cloned(), point.points[id]);
             async move {
                 let catalog = match known {
                     Some((catalog, last)) if last.number == number => {
@@ -51,8 +59,14 @@ impl AccountPoints {
             if is_new {
                 totals.added_messages += point.added_messages;
                 totals.added_bytes += point.added_bytes;
+                if point.has_requests() {
+                    self.with_requests
+                        .entry(id.to_owned())
+                        .or_default()
+                        .push(point.clone());
+                }
             }
-            self.0.insert(id.to_owned(), (catalog, point));
+            self.last.insert(id.to_owned(), (catalog, point));
         }
         Ok(totals)
     }

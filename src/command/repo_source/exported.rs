@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::cli::FromRepo;
 use crate::command::Failure;
-use crate::command::repo_place::open_system;
+use crate::command::repo_place::{open_system, read_identities};
 use crate::report::{moments_text, system_point_text};
 use crate::ui;
 use lifeboat_archive::internal::model::finding::Findings;
@@ -88,15 +88,7 @@ impl Exported {
 fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
     let mut options = ExportOptions::default();
     options.work_directory = work_directory(from.work_dir.as_deref());
-    for path in &from.identity {
-        let is_input = path.as_os_str() == "-";
-        let path = if is_input {
-            Path::new("/dev/stdin")
-        } else {
-            path
-        };
-        options.identities.append(Identities::read(path)?);
-    }
+    options.identities = read_identities(&from.identity)?;
     Ok(options)
 }
 
@@ -128,7 +120,10 @@ pub(in crate::command) async fn export_system(
     let accounts = repository.accounts(&export.point);
     for (account, incident) in &export.incidents {
         let own = accounts.iter().find(|(_, name, _)| name == account);
-        let incident = incident.describe(own.map(|(.., location)| &**location));
+        let incident = incident.describe(
+            own.map(|(.., location)| &**location),
+            &Identities::default(),
+        );
         ui::status(&format!("{label}: account {account}: {incident}"));
     }
     Ok(export)

@@ -144,7 +144,9 @@ impl Driver<'_> {
 
     fn show(&self, notice: Notice) -> Result<(), Failure> {
         match notice {
-            Notice::Situation => self.print_triage(situation_text)?,
+            Notice::Situation => {
+                self.print_triage(|triage| situation_text(triage, ui::detail()))?
+            }
             Notice::Step(step) => self.operator.tell(&format!("\n{}", step_text(&step)))?,
             Notice::Counts => self
                 .operator
@@ -179,7 +181,10 @@ impl Driver<'_> {
             ),
             Ending::Undecided => (Exit::Inconclusive, self.give_up(steps_text)?),
             // The counts can have changed since the situation was shown.
-            Ending::OutOfTime => (Exit::Inconclusive, self.give_up(triage_text)?),
+            Ending::OutOfTime => (
+                Exit::Inconclusive,
+                self.give_up(|triage| triage_text(triage, ui::detail()))?,
+            ),
             Ending::Fruitless(plans) => (
                 Exit::Failed,
                 format!("{plans} plans in a row have changed nothing; read the lines above"),

@@ -7,7 +7,8 @@ use glob::Pattern;
 
 use crate::cli::Triage as Arguments;
 use crate::command::Failure;
-use crate::command::saved::{Incidents, Sources};
+use crate::command::repo_place::read_identities;
+use crate::command::saved::Sources;
 use crate::exit::Exit;
 use lifeboat_engine::internal::jetstream::option_words;
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
@@ -67,7 +68,12 @@ pub(super) async fn examine(
     let (system, logins) = Box::pin(connect(arguments)).await?;
     let mut options = options_of(arguments, &knowledge);
     if let Some(sources) = Sources::new(&knowledge.backups, &arguments.repo, true) {
-        let reading = sources.read_system(system.origin(), Incidents::AreBackups, Some(limit / 3));
+        // A restore reports a key that can't be read. The diagnosis needs none, and must leave a pipe to the restore.
+        let files = arguments.identity.iter().filter(|path| path.is_file());
+        let identities = read_identities(&files.cloned().collect::<Vec<_>>()).unwrap_or_default();
+        let reading = sources
+            .with_identities(identities)
+            .read_system(system.origin(), Some(limit / 3));
         let backups = options.backups.insert(Box::pin(reading).await?);
         backups.dismiss(&system, &knowledge.accepted);
         backups.allow_deletions(&system, &arguments.allow_deletions);

@@ -23,19 +23,24 @@ pub(super) async fn run(arguments: Triage) -> Outcome {
         ui::enable_json_events();
     }
     let result = examine(&arguments, Knowledge::of(&arguments)).await?;
-    let is_brief =
-        result.verdict == Verdict::Healthy && !arguments.details && ui::detail() == Detail::Brief;
-    let text = if is_brief {
-        brief_triage_text
+    let detail = if arguments.details {
+        Detail::Full
     } else {
-        triage_text
+        ui::detail()
+    };
+    let text = || {
+        if result.verdict == Verdict::Healthy && detail == Detail::Brief {
+            brief_triage_text(&result)
+        } else {
+            triage_text(&result, detail)
+        }
     };
     let allowances = arguments.allow.allowances();
     let conclusion = Conclusion::new(&result.findings, &allowances);
     print_result(
         arguments.json,
         || conclusion.add_to(json!(result)),
-        || ui::wrap_prose(&text(&result)),
+        || ui::wrap_prose(&text()),
     )?;
     Ok(conclusion.exit())
 }

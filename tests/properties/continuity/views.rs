@@ -30,8 +30,9 @@ pub(super) fn survey(stream: &Stream) -> Sighting {
         sequence: stream.deliveries.last().copied().unwrap_or(0),
         deliveries: Some(stream.deliveries.len() as u64),
         acknowledged: stream.deliveries.len() as u64,
-        receives_all: true,
-        serves_copy: false,
+        covers_stream: true,
+        starts_at_first: true,
+        ..Worker::default()
     };
     Sighting {
         created_ns: Some(stream.created_ns),

@@ -21,6 +21,10 @@ pub use super::upstreams::{
     copy_configs, group_by_upstreams, group_upstreams_first, upstream_configs, upstreams,
 };
 
+pub mod accident {
+    pub use crate::model::accident::*;
+}
+
 pub mod config {
     pub use crate::model::config::*;
 }

@@ -1,5 +1,6 @@
 //! Plain values that other modules and crates share. No input or output, no clock.
 
+pub(crate) mod accident;
 pub(crate) mod config;
 mod consumer;
 pub(crate) mod continuity;

@@ -1,6 +1,6 @@
 //! The manifest (`lifeboat.json`), our record of a complete backup. It is written last and seals the backup.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -13,10 +13,8 @@ use super::staging::{Staging, replace_json};
 use crate::model::{ConsumerPosition, Origin, is_zero};
 use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
 
-/// The manifest version that we write. Version 2 added the notes, and version 3 the account.
-const VERSION: u32 = 3;
-/// Version 4 added `drill`. Only the backups of drills get it, so that earlier releases refuse those, and read all others.
-const DRILL_VERSION: u32 = 4;
+/// The manifest version that we write. Version 2 added the notes, 3 the account, 4 `drill`, and 5 the creation times of consumers.
+const VERSION: u32 = 5;
 
 /// What a salvage has lost, so that a later one with more sources can continue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,6 +99,9 @@ pub struct Manifest {
     /// The last sequence of the stream when the backup began. After it, a repair adds only the messages that it needs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_sequence: Option<u64>,
+    /// When each durable consumer was created, RFC 3339, as its server has reported it. Archives lack that, or have another time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub consumers_created: BTreeMap<String, String>,
     /// The account of the stream. It is unknown before version 3.
     #[serde(
         flatten,
@@ -167,7 +168,7 @@ impl Manifest {
     }
 
     pub(super) fn read(path: &Path) -> Result<Self, DocumentError> {
-        read_document(path, DRILL_VERSION, compat::upgrade_manifest).map(|(manifest, _)| manifest)
+        read_document(path, VERSION, compat::upgrade_manifest).map(|(manifest, _)| manifest)
     }
 
     /// Writes the manifest. This seals the backup, so all other files have to be written.
@@ -175,9 +176,7 @@ impl Manifest {
     /// # Errors
     /// Fails if the file can't be written.
     pub fn write(&mut self, staging: &Staging) -> Result<()> {
-        if self.origin.is_drill {
-            self.version = DRILL_VERSION;
-        }
+        self.version = VERSION;
         staging.write_json(MANIFEST_FILE, self).map(drop)
     }
 

@@ -71,6 +71,7 @@ pub fn replace_messages(
         saved_consumers_sha256,
         missing_consumers: original.missing_consumers.clone(),
         stream_created: original.stream_created.clone(),
+        consumers_created: original.consumers_created.clone(),
         without_consumers: original.without_consumers,
         missing: original.missing.clone(),
         server: original.server.clone(),

@@ -5,11 +5,12 @@ use time::OffsetDateTime;
 
 use super::backups::Backup;
 use super::confirmation::{Confirmation, Extent};
-use super::dismissal::is_dismissed;
+use super::dismissal::is_named;
 use super::finding::{Severity, kinds};
 use super::remainder::Remainder;
 use crate::continuity::concealed;
 use lifeboat_archive::internal::model::Origin;
+use lifeboat_archive::internal::model::accident::{Accident, order};
 
 kinds! {
     /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
@@ -39,6 +40,9 @@ pub struct Absence {
     pub consumer: Option<String>,
     /// A description for users.
     pub detail: String,
+    /// What has happened. It is empty if no backup dates the loss.
+    #[serde(skip)]
+    pub(crate) accidents: Vec<Accident>,
     /// The backup that has it, and a description without advice.
     #[serde(skip)]
     pub(crate) evidence: Option<(Backup, String)>,
@@ -48,9 +52,9 @@ pub struct Absence {
     /// Whether workers can have finished the absent jobs, so that only the user can decide for a restore.
     #[serde(skip)]
     pub(crate) may_be_finished: bool,
-    /// Whether it relies on what the servers list now. An incident does not.
+    /// Whether that backup is the point before an open incident.
     #[serde(skip)]
-    pub(super) is_observed: bool,
+    pub(super) is_recorded: bool,
     /// The time of the newest backup that has what is absent.
     #[serde(skip)]
     pub(super) shown_until: Option<OffsetDateTime>,
@@ -78,7 +82,8 @@ impl Absence {
             evidence: None,
             ack_floor: None,
             may_be_finished: false,
-            is_observed: false,
+            is_recorded: false,
+            accidents: Vec::new(),
             shown_until: None,
             messages: None,
             remainder: None,
@@ -99,22 +104,22 @@ impl Absence {
         self.consumer.is_none() && self.extent >= Extent::Most
     }
 
-    /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
-    pub fn is_dismissed(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
-        let consumer = self
-            .consumer
-            .as_ref()
-            .map(|name| format!("{}/{name}", self.stream));
-        let mut paths = consumer.iter().chain([&self.stream]);
-        paths.any(|path| is_dismissed(account, path, patterns))
+    /// Whether it is about a consumer that has repeated its work already. Moving that back would repeat the later work too.
+    pub(crate) fn is_irreversible(&self) -> bool {
+        self.kind == AbsenceKind::PositionGone && self.ack_floor.is_none()
     }
 
-    /// Returns the backup or the repository that has what is absent. An incident has none.
+    /// Whether a pattern names its stream, or its consumer as `STREAM/CONSUMER`. Both can follow `ACCOUNT/`.
+    pub fn is_dismissed(&self, account: Option<&str>, patterns: &[glob::Pattern]) -> bool {
+        is_named(account, &self.stream, self.consumer.as_deref(), patterns)
+    }
+
+    /// Returns the backup or the repository that has what is absent, unless all are unusable.
     pub fn backup(&self) -> Option<&Backup> {
         self.evidence.as_ref().map(|(backup, _)| backup)
     }
 
-    /// Returns the record that this was intended, unless it is an incident.
+    /// Returns the record that this was intended, if a backup dates it.
     pub fn confirmation(&self, account: &Origin) -> Option<Confirmation> {
         Some(Confirmation {
             origin: account.clone(),
@@ -130,8 +135,11 @@ impl Absence {
         })
     }
 
-    /// Like [`Self::confirmation`], for a repository.
+    /// Like [`Self::confirmation`], for a repository. An incident needs none, because it is closed.
     pub fn confirmation_in_repository(&self, account: &Origin) -> Option<Confirmation> {
+        if self.is_recorded {
+            return None;
+        }
         Some(Confirmation {
             ack_floor: self.ack_floor,
             ..self.confirmation(account)?
@@ -167,4 +175,16 @@ impl Absence {
             Some(_) | None => what.clone(),
         }
     }
+}
+
+/// Returns the accidents behind absences, in the order of time. The system account and a login can each have found the same loss.
+pub fn accidents_of<'a>(absences: impl IntoIterator<Item = &'a Absence>) -> Vec<Accident> {
+    let mut absences: Vec<_> = absences.into_iter().collect();
+    absences.sort_by_key(|absence| {
+        let rank = std::cmp::Reverse((absence.extent, absence.severity));
+        (&absence.stream, &absence.consumer, rank)
+    });
+    absences.dedup_by_key(|absence| (&absence.stream, &absence.consumer));
+    let accidents = absences.into_iter().flat_map(|absence| &absence.accidents);
+    order(accidents.cloned().collect())
 }

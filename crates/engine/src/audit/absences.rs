@@ -8,7 +8,7 @@ use super::absence::Absence;
 use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
 use super::facts::{Facts, StreamFacts};
 use super::finding::Kind;
-use super::omission::Omission;
+use super::omission::{Omission, Remedy};
 use super::pair::{Comparison, Pair};
 use super::reader::Reader;
 use super::unchecked::Unchecked;
@@ -87,7 +87,7 @@ pub(super) async fn find_absences(
     };
     let results = compare_all(reader, &facts.streams, &backups, contents).await;
     let mut all = Vec::new();
-    let mut unchecked = BTreeMap::<Omission, OmittedStreams>::new();
+    let mut unchecked = BTreeMap::<(Omission, Option<Remedy>), OmittedStreams>::new();
     for mut result in results {
         all.append(&mut result.absences);
         if result.is_void
@@ -101,17 +101,20 @@ pub(super) async fn find_absences(
             });
         } else {
             for omission in &result.omissions {
-                let omitted = unchecked.entry(*omission).or_default();
+                let remedy = result
+                    .remedy
+                    .filter(|_| matches!(omission, Omission::Undecided(_)));
+                let omitted = unchecked.entry((*omission, remedy)).or_default();
                 omitted.has_stake |= result.has_stake_in(*omission);
                 omitted.labels.push(result.label_for(*omission));
                 omitted.streams.push(reader.label(&result.stream));
             }
         }
     }
-    for (omission, omitted) in unchecked {
-        let what = omission.remark_about(&omitted.labels);
+    for ((omission, remedy), omitted) in unchecked {
+        let what = omission.remark_about(&omitted.labels, remedy);
         let mut check = Unchecked::of_omission(omission, what, omitted.streams);
-        check.is_routine = omission.is_undecided() && !omitted.has_stake;
+        check.is_routine = omission.is_routine() && !omitted.has_stake && remedy.is_none();
         facts.unchecked.push(check);
     }
     facts.backups = Some(backups);

@@ -92,6 +92,7 @@ pub fn audit_system<'a>(
                     id,
                     name,
                     max_payload: system.connection.max_payload() as u64,
+                    starts_ns: &starts,
                     is_read_by_login: login.is_some(),
                 };
                 let absences = compare_with_backups(view, &selected, backups, &mut account.facts);
@@ -134,7 +135,7 @@ pub fn audit_system<'a>(
                 let what = format!(
                     "streams that {REGROWN}, because the system account reads no messages; add a --context for each account"
                 );
-                facts.unchecked.push(Unchecked::skipped(what).routine());
+                facts.unchecked.push(Unchecked::skipped(what));
             }
             let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
             backups.note_unsaved_accounts(survey, is_selected, facts);
@@ -242,9 +243,7 @@ impl AccountAudit {
             let is_stopped = health.unknown_accounts.contains(id)
                 || health.streams.contains_key(&StreamKey::new(id, &name));
             let stopped = is_stopped.then(|| String::from("its servers have not started it"));
-            let reason = stopped
-                .or_else(|| unseen.clone())
-                .filter(|_| absence.is_observed);
+            let reason = stopped.or_else(|| unseen.clone());
             let known = self.facts.streams.iter_mut().find(|one| one.name == name);
             match (reason, absence.kind, known) {
                 (Some(no_response_reason), AbsenceKind::StreamGone, None) => {

@@ -9,7 +9,9 @@ use time::format_description::well_known::Rfc3339;
 
 use super::confirmation::Confirmation;
 use super::finding::Kind;
+use super::recorded::RecordedLoss;
 use crate::backup::Baseline;
+use lifeboat_archive::internal::model::accident::Accident;
 use lifeboat_archive::internal::model::continuity::{Sighting, find_other_history};
 use lifeboat_archive::internal::model::{Identity, Origin};
 
@@ -30,10 +32,12 @@ pub struct BackupContent {
     pub(super) account: Identity,
     /// The newest older backup whose messages the stream had lost before this one, because it began again.
     pub(super) orphan: Option<(Backup, Sighting)>,
-    /// The earlier backups with messages, the newest first.
+    /// The earlier backups with messages or before an incident, the newest first.
     pub(crate) earlier: Vec<(Backup, Baseline)>,
     /// What the next point of a repository has found to be lost of one of those, by the time of that.
-    pub(super) recorded_losses: BTreeMap<OffsetDateTime, String>,
+    pub(super) recorded_losses: BTreeMap<OffsetDateTime, RecordedLoss>,
+    /// The accidents of the open incidents whose points are not among them.
+    pub(super) older_accidents: Vec<Accident>,
     pub(super) confirmations: Vec<Confirmation>,
     pub(super) allows_deletions: bool,
 }
@@ -54,12 +58,21 @@ impl BackupContent {
             is_orphan.then(|| (backup.clone(), saved)),
         ];
         self.orphan = (orphans.into_iter().flatten()).max_by_key(|(one, _)| one.taken_at);
+        let is_evidence = has_messages || older.recorded_losses.contains_key(&backup.taken_at);
         self.earlier
-            .extend(has_messages.then_some((backup, older.baseline)));
+            .extend(is_evidence.then_some((backup, older.baseline)));
         self.earlier.extend(older.earlier);
         self.earlier.sort_by_key(|(one, _)| Reverse(one.taken_at));
 
         self.recorded_losses.extend(older.recorded_losses);
+        self.older_accidents.extend(older.older_accidents);
+    }
+
+    /// Adds the open incident that follows this point, whose time is `taken_at`.
+    #[must_use]
+    pub fn with_incident(mut self, taken_at: OffsetDateTime, loss: RecordedLoss) -> Self {
+        self.recorded_losses.insert(taken_at, loss);
+        self
     }
 
     pub(crate) fn orphan(&self) -> Option<&Backup> {
@@ -76,6 +89,7 @@ impl BackupContent {
             confirmations: Vec::new(),
             allows_deletions: false,
             recorded_losses: BTreeMap::new(),
+            older_accidents: Vec::new(),
         }
     }
 }

@@ -15,6 +15,17 @@ pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[Patter
         .any(|one| one.matches(path) || full.as_ref().is_some_and(|full| one.matches(full)))
 }
 
+/// Whether a pattern names a stream, or its consumer as `STREAM/CONSUMER`.
+pub fn is_named(
+    account: Option<&str>,
+    stream: &str,
+    consumer: Option<&str>,
+    patterns: &[Pattern],
+) -> bool {
+    is_dismissed(account, stream, patterns)
+        || consumer.is_some_and(|name| is_dismissed(account, &format!("{stream}/{name}"), patterns))
+}
+
 /// Whether a pattern matches all streams of an account.
 pub(crate) fn is_account_dismissed(name: &str, patterns: &[Pattern]) -> bool {
     (patterns.iter()).any(|one| one.as_str().contains('/') && one.matches(&format!("{name}/")))

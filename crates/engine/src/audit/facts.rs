@@ -59,7 +59,7 @@ impl Facts {
     pub fn skip_storage_limits(&mut self) {
         let what =
             "whether the backups fit into the storage limits; a restore with --dry-run checks that";
-        self.unchecked.push(Unchecked::skipped(what).routine());
+        self.unchecked.push(Unchecked::skipped(what));
     }
 
     /// Records a check that got no response.

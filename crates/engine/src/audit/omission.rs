@@ -21,6 +21,22 @@ pub(super) enum Omission {
     Undecided(Doubt),
 }
 
+/// The option that would decide a doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Remedy {
+    ContinuousBackup,
+    Directory,
+}
+
+impl Remedy {
+    fn describe(self) -> &'static str {
+        match self {
+            Self::ContinuousBackup => "the --repo of a continuous backup would show a purge",
+            Self::Directory => "a directory in --backups has all keys",
+        }
+    }
+}
+
 impl Omission {
     pub(super) const UNCOMPARED_KEYS: Self = Self::Undecided(Doubt::UncomparedKeys);
 
@@ -67,8 +83,34 @@ impl Omission {
         matches!(self, Self::Undecided(_) | Self::AllowedDeletions)
     }
 
-    pub(super) fn remark_about(self, streams: &[String]) -> String {
-        let remark = format!("{}: {}", self.describe(), streams.join(", "));
+    /// Whether a healthy stream can have it at every audit.
+    pub(super) fn is_routine(self) -> bool {
+        self.is_undecided() || self == Self::ConfirmedLoss
+    }
+
+    /// Returns what would decide it, if the stream was compared with a point or with a directory.
+    pub(super) fn remedy(self, is_of_point: bool) -> Option<Remedy> {
+        match self {
+            Self::UNCOMPARED_KEYS => is_of_point.then_some(Remedy::Directory),
+            Self::Undecided(_) => (!is_of_point).then_some(Remedy::ContinuousBackup),
+            Self::OpenIncident
+            | Self::RecreatedEarlier
+            | Self::UnreadMessages(_)
+            | Self::UnreadCopy(_)
+            | Self::UnknownAccount
+            | Self::ConfirmedLoss
+            | Self::AllowedDeletions => None,
+        }
+    }
+
+    pub(super) fn remark_about(self, streams: &[String], remedy: Option<Remedy>) -> String {
+        let remedy = remedy.map(|remedy| format!(" ({})", remedy.describe()));
+        let remark = format!(
+            "{}{}: {}",
+            self.describe(),
+            remedy.unwrap_or_default(),
+            streams.join(", ")
+        );
         if self == Self::Undecided(Doubt::EditedLimits) {
             format!(
                 "{UNDECIDED} {remark}; to get them back, raise the limit and run `lifeboat restore stream` with --if-exists replace --keep-newer"
@@ -121,7 +163,6 @@ fn describe_doubt(doubt: Doubt) -> &'static str {
         Doubt::ResetConsumer => {
             "whether a consumer was reset after it had finished the jobs that are gone"
         }
-        Doubt::EvictedJobs => "whether a full queue has dropped jobs that no consumer had received",
         Doubt::EditOrPurge | Doubt::EditedLimits => {
             "whether an edit of the limits or a purge has removed messages"
         }

@@ -1,6 +1,7 @@
 //! Compares one stream with its backups.
 
 mod consumers;
+mod incidents;
 mod losses;
 mod messages;
 mod recovery;
@@ -12,10 +13,12 @@ use super::backups::{Backup, BackupContent};
 use super::confirmation::Extent;
 use super::dismissal::acceptance_of;
 use super::facts::StreamFacts;
-use super::omission::Omission;
+use super::finding::Severity;
+use super::omission::{Omission, Remedy};
 use super::reader::Reader;
 use crate::backup::Baseline;
 use crate::links::is_set_back;
+use lifeboat_archive::internal::model::accident::{Accident, Damage, Figure, Period};
 use lifeboat_archive::internal::model::{Identity, count};
 
 /// The most earlier backups of a stream whose keys and copies are compared.
@@ -38,6 +41,8 @@ pub(super) struct Comparison {
     /// Whether the backup is of another life, which the state of the stream alone does not show.
     pub(super) is_void: bool,
     pub(super) omissions: BTreeSet<Omission>,
+    /// What would decide its routine doubt, if anything would.
+    pub(super) remedy: Option<Remedy>,
     /// The messages that one of those concerns.
     stake: Option<(Omission, String)>,
 }
@@ -89,9 +94,14 @@ impl<'a> Pair<'a> {
                 "the account lacks this stream, which had {}",
                 count(self.backup.messages, "message")
             );
-            result
-                .absences
-                .push(self.absence(AbsenceKind::StreamGone, &what));
+            result.absences.push(self.with_accident(
+                self.absence(AbsenceKind::StreamGone, &what),
+                Damage::Gone,
+                Some(self.saved_figure()),
+            ));
+        }
+        for absence in &mut result.absences {
+            self.add_recorded_accidents(absence);
         }
         for confirmed in result.absences.extract_if(.., |absence| {
             absence.is_confirmed(&self.content.confirmations)
@@ -117,7 +127,11 @@ impl<'a> Pair<'a> {
         {
             let what = "it was set back with its upstream, and counts more messages than it has";
             let extent = Extent::of_messages(info.state.last_seq < self.backup.last_sequence);
-            result.absences.push(self.messages_gone(what, extent));
+            result.absences.push(self.with_accident(
+                self.messages_gone(what, extent),
+                Damage::RolledBack,
+                None,
+            ));
         } else {
             Box::pin(self.compare_messages(stream, info, result)).await;
         }
@@ -125,6 +139,27 @@ impl<'a> Pair<'a> {
 
     fn is_newest(self) -> bool {
         std::ptr::eq(self.baseline, &self.content.baseline)
+    }
+
+    fn saved_figure(self) -> Figure {
+        Figure::Saved(self.backup.messages)
+    }
+
+    /// Says what has happened since this backup.
+    fn with_accident(
+        self,
+        mut absence: Absence,
+        damage: Damage,
+        figure: Option<Figure>,
+    ) -> Absence {
+        let time_ns = self.backup.taken_at.unix_timestamp_nanos();
+        let period = Period::After(time_ns.try_into().unwrap_or(i64::MAX));
+        absence.accidents = vec![Accident {
+            figure,
+            is_doubtful: absence.severity < Severity::Critical,
+            ..Accident::new(self.name, damage, period)
+        }];
+        absence
     }
 
     fn absence(self, kind: AbsenceKind, what: &str) -> Absence {
@@ -136,7 +171,6 @@ impl<'a> Pair<'a> {
         Absence {
             evidence: Some((self.backup.clone(), what.to_owned())),
             shown_until: Some(self.backup.taken_at),
-            is_observed: true,
             ..Absence::new(kind, self.name, detail)
         }
     }

@@ -1,5 +1,7 @@
 //! Looks at a stream with the login of its account, or through the system account.
 
+use std::collections::BTreeMap;
+
 use super::facts::StreamFacts;
 use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
@@ -28,6 +30,8 @@ pub(crate) struct SystemView<'a> {
     pub(crate) id: &'a str,
     pub(crate) name: &'a str,
     pub(crate) max_payload: u64,
+    /// When each server has started.
+    pub(crate) starts_ns: &'a BTreeMap<String, i64>,
     /// Whether a login has compared the account too, and has named what stays open.
     pub(crate) is_read_by_login: bool,
 }
@@ -76,12 +80,24 @@ impl<'a> Reader<'a> {
             ),
             Self::System(view) => Inquiry::new(None, info, view.sight(info, &copies)),
         };
-        inquiry.stream.workers = Some(workers_of(&ConsumerList {
-            infos: stream.consumers.clone(),
-            unresponsive: stream.unresponsive_consumers.clone(),
-        }));
+        inquiry.stream.workers = Some(workers_of(
+            &ConsumerList {
+                infos: stream.consumers.clone(),
+                unresponsive: stream.unresponsive_consumers.clone(),
+            },
+            info,
+        ));
         inquiry.copies = copies;
         inquiry
+    }
+
+    /// See [`Connection::trusted_since`].
+    pub(super) async fn trusted_since(self, info: &StreamInfo) -> Option<i64> {
+        match self {
+            Self::Account { login, .. } => login.trusted_since(info).await,
+            Self::System(_) if !info.may_move_creation_times() => Some(i64::MIN),
+            Self::System(view) => view.starts_ns.values().max().copied(),
+        }
     }
 
     /// Returns the name of a stream in options.
@@ -95,10 +111,10 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Whether a restore is known to give a stream a new creation time. Lists of streams lack the version of their server.
-    pub(super) fn dates_restores(self, info: &StreamInfo) -> bool {
+    /// Whether a restore is known to give a stream a new creation time.
+    pub(super) fn dates_restores(self, info: &StreamInfo, inquiry: &Inquiry<'_>) -> bool {
         match self {
-            Self::Account { .. } => info.reported_version() >= Some(DATES_RESTORES_SINCE),
+            Self::Account { .. } => inquiry.version >= Some(DATES_RESTORES_SINCE),
             Self::System(view) => {
                 let key = StreamKey::new(view.id, info.name());
                 view.survey.has_replica_on(&key, &DATES_RESTORES_SINCE)

@@ -66,7 +66,7 @@ pub(crate) fn find_login_gap<'a>(
     let what = format!(
         "whether these streams {REGROWN}; their servers have restarted since a backup, so add a --context for account {account}"
     );
-    (!labels.is_empty()).then(|| Unchecked::gap_in(topics::NO_LOGIN, &what, labels).routine())
+    (!labels.is_empty()).then(|| Unchecked::gap_in(topics::NO_LOGIN, &what, labels))
 }
 
 fn oldest_backup<'a>(found: &'a AccountBackups, stream: &str) -> Option<&'a Backup> {

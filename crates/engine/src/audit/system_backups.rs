@@ -24,6 +24,7 @@ use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::ReadCallback;
+use lifeboat_archive::internal::model::accident::Accident;
 use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::model::{Identity, NameFilter, Origin, count, parse_time_ns};
 use lifeboat_archive::internal::offline::{OfflineError, SystemRecord};
@@ -35,8 +36,8 @@ pub(super) const NO_BACKUP: &str = "streams that were lost, because none exists 
 pub struct SavedAccount {
     /// The backups.
     pub found: AccountBackups,
-    /// The open incidents of its repositories.
-    pub incidents: Vec<Absence>,
+    /// What the open incidents of its repositories concern: each a stream, alone or with a consumer.
+    pub incidents: BTreeSet<(String, Option<String>)>,
     /// The losses that its repositories have recorded as intended.
     pub confirmations: Vec<Confirmation>,
     /// Descriptions of the points that its repositories hold.
@@ -46,7 +47,7 @@ pub struct SavedAccount {
     /// Those of them that are encrypted.
     pub encrypted: BTreeSet<PathBuf>,
     /// The streams that have open incidents whose points were not added.
-    pub skipped_incidents: BTreeSet<String>,
+    skipped_incidents: BTreeSet<String>,
     /// The value of `--at` for the points of streams with incidents, by stream and time. Any value selects the others.
     pub(crate) moments: BTreeMap<(String, OffsetDateTime), String>,
 }
@@ -76,10 +77,11 @@ impl SavedAccount {
         contents.insert(stream.to_owned(), newest.1);
     }
 
-    /// Adds the messages that an open incident has counted as lost of an added point, such as `3 messages that its limits do not remove`.
-    pub fn add_loss(&mut self, stream: &str, point: OffsetDateTime, loss: String) {
+    /// Adds an open incident whose point before is not read.
+    pub fn add_older_incident(&mut self, stream: &str, accidents: Vec<Accident>) {
+        self.skipped_incidents.insert(stream.to_owned());
         if let Some(content) = self.found.contents.get_mut(stream) {
-            content.recorded_losses.insert(point, loss);
+            content.older_accidents.extend(accidents);
         }
     }
 
@@ -133,7 +135,7 @@ impl SavedAccount {
             let streams = self.skipped_incidents.iter();
             facts.unchecked.push(Unchecked::gap_in(
                 topics::UNCHECKED_INCIDENT,
-                "the older open incidents of these streams, which `lifeboat audit` lists",
+                "the older open incidents of these streams, which `lifeboat repo list` shows",
                 streams.map(|stream| reader.label(stream)).collect(),
             ));
         }
@@ -147,12 +149,6 @@ impl SavedAccount {
         if let Reader::System(_) = reader {
             absences.extend(self.find_unsaved_losses(facts, names));
         }
-        absences.extend(
-            self.incidents
-                .iter()
-                .filter(|one| names.matches(&one.stream))
-                .cloned(),
-        );
         // Metrics have one series for each. The largest loss stays.
         absences.sort_by_key(|absence| std::cmp::Reverse(absence.extent));
         let key = |one: &Absence| {
@@ -201,10 +197,7 @@ impl SavedAccount {
                 one.path.display(),
                 one.reason
             );
-            (!is_known).then(|| Absence {
-                is_observed: true,
-                ..Absence::new(AbsenceKind::StreamGone, name, detail)
-            })
+            (!is_known).then(|| Absence::new(AbsenceKind::StreamGone, name, detail))
         });
         losses.collect()
     }

@@ -25,7 +25,7 @@ pub struct Unchecked {
         skip_deserializing
     )]
     pub gap: Option<Topic>,
-    /// Whether a healthy system often gets this remark. That only decides which lines a short report prints first.
+    /// Whether a healthy system gets this remark, and no option would check more. Only a detailed report prints it.
     #[serde(skip)]
     pub is_routine: bool,
     /// The streams that it concerns, if they are known.

@@ -33,6 +33,7 @@ mod undo;
 pub(crate) mod internal;
 
 pub(crate) use internal::*;
+pub(crate) use save::changes::positions::{ConsumerSite, PositionLoss};
 
 pub use account_progress::AccountProgress;
 pub use error::BackupError;

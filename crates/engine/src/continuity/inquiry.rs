@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use semver::Version;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -53,6 +54,8 @@ pub(crate) struct Inquiry<'a> {
     pub(crate) stream: Sighting,
     /// The copies whose positions [`Probe::Copies`] reads.
     pub(crate) copies: Vec<StreamKey>,
+    /// The version of the stream's server, once its leader has reported that. Lists of streams lack it.
+    pub(crate) version: Option<Version>,
     /// A probe that has failed is not repeated.
     pub(crate) failures: BTreeMap<Probe, Unread>,
 }
@@ -71,6 +74,7 @@ impl<'a> Inquiry<'a> {
             asked: BTreeSet::new(),
             stream,
             copies: Vec::new(),
+            version: info.reported_version(),
             failures: BTreeMap::new(),
         }
     }
@@ -150,7 +154,7 @@ impl<'a> Inquiry<'a> {
                 // Older counts of deliveries would make finished jobs look lost.
                 self.stream.workers = None;
                 let (consumers, unnamed) = login.reach_consumers(self.info).await?;
-                self.stream.workers = (unnamed == 0).then(|| workers_of(&consumers));
+                self.stream.workers = (unnamed == 0).then(|| workers_of(&consumers, self.info));
             }
             Probe::FirstMessage => {
                 let first = self.guard(login).await.next_message(name, 1).await?;
@@ -178,6 +182,7 @@ impl<'a> Inquiry<'a> {
         self.stream.read_at_ns = self.stream.read_at_ns.max(own_time_ns());
         let response: Value = login.ask_leader(self.info.name(), &json!({}), 0).await?;
         let info = StreamInfo::deserialize(&response).map_err(|_| Unread::Silent)?;
+        self.version = info.reported_version();
         let stream = &mut self.stream;
         // A new leader can still be applying its log.
         if info.state.last_seq < stream.counts.last_sequence {
@@ -239,7 +244,7 @@ pub(crate) async fn ask_about_history(
     values: Option<&LastValues>,
 ) -> Option<Verdict> {
     let mut stream = sight_stream(info, connection.max_payload() as u64);
-    stream.workers = Some(workers_of(consumers));
+    stream.workers = Some(workers_of(consumers, info));
     let mut inquiry = Inquiry::new(Some(connection), info, stream);
     let verdict = inquiry.compare(earlier, values, &[Probe::Copies]).await;
     inquiry.failures.is_empty().then_some(verdict)

@@ -5,13 +5,15 @@ use time::OffsetDateTime;
 
 use crate::copies::StreamKey;
 use crate::jetstream::{
-    ConsumerInfo, ConsumerList, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE, StreamInfo,
-    StreamState, reader_of, receives_all,
+    ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
+    receives_all,
 };
 use lifeboat_archive::internal::model::continuity::{
     Counts, CurrentPosition, Mark, Rules, Sighting, Worker,
 };
-use lifeboat_archive::internal::model::{Retention, filter_subjects, parse_time_ns, starts_at_end};
+use lifeboat_archive::internal::model::{
+    Retention, RetentionPolicy, filter_subjects, parse_time_ns, starts_at_end,
+};
 use lifeboat_archive::internal::offline::sha256;
 
 pub(crate) fn own_time_ns() -> Option<i64> {
@@ -22,7 +24,7 @@ pub(crate) fn own_time_ns() -> Option<i64> {
 }
 
 /// Returns the digest that stands for the name of a consumer. Points store it, so it must not change.
-pub(crate) fn concealed(name: &str) -> String {
+pub fn concealed(name: &str) -> String {
     if name.starts_with('*') {
         return name.to_owned();
     }
@@ -46,12 +48,6 @@ pub(crate) fn first_time_ns(info: &StreamInfo) -> Option<i64> {
     info.state.first_ts?.unix_timestamp_nanos().try_into().ok()
 }
 
-/// A server outside a cluster can report itself as the leader, but names no cluster.
-fn moves_creation_time(info: &StreamInfo) -> bool {
-    let cluster = info.cluster.as_ref().and_then(|group| group.name.as_ref());
-    cluster.is_none_or(String::is_empty) && info.reported_version() < Some(DATES_RESTORES_SINCE)
-}
-
 /// Describes a stream by its state alone.
 pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
     let state = info.state;
@@ -61,7 +57,7 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
         read_at_ns: own_time_ns(),
         rules: Rules {
             max_payload,
-            moves_creation_time: moves_creation_time(info),
+            moves_creation_time: info.may_move_creation_times(),
             ..rules_of(info)
         },
         limits_digest: info.config.as_object().map(digest_of_limits),
@@ -86,7 +82,7 @@ pub(crate) fn counts_of(state: &StreamState) -> Counts {
 }
 
 /// Returns nothing unless the leader of the consumer has sent the report.
-pub(crate) fn sight_consumer(info: &ConsumerInfo) -> Option<CurrentPosition> {
+pub(crate) fn sight_consumer(info: &ConsumerInfo, stream: &StreamInfo) -> Option<CurrentPosition> {
     let config = &info.config;
     info.is_led().then(|| CurrentPosition {
         delivered: info.delivered,
@@ -97,17 +93,41 @@ pub(crate) fn sight_consumer(info: &ConsumerInfo) -> Option<CurrentPosition> {
                 .get("deliver_policy")
                 .is_some_and(|policy| policy != "last_per_subject"),
         starts_at_end: starts_at_end(config),
+        removes_finished: stream.settings().retention() == RetentionPolicy::WorkQueue,
     })
 }
 
-pub(crate) fn workers_of(consumers: &ConsumerList) -> Vec<Worker> {
+/// Whether the filters of a consumer match all messages of its stream. Clients often repeat the stream's subjects as the filter.
+fn covers_stream(consumer: &ConsumerInfo, stream: &StreamInfo) -> bool {
+    let filters: Vec<_> = filter_subjects(&consumer.config)
+        .filter(|filter| !filter.is_empty())
+        .collect();
+    let is_filter = |subject: &Value| filters.iter().any(|filter| subject == filter);
+    let has_only_its_subjects =
+        !stream.settings().is_copy() && stream.config["subject_transform"].is_null();
+    let subjects = stream.config["subjects"].as_array();
+    let skips_older = consumer
+        .config
+        .get("deliver_policy")
+        .is_some_and(|policy| policy == "last_per_subject");
+    !skips_older
+        && (filters.iter().all(|filter| *filter == ">")
+            || (has_only_its_subjects && subjects.is_some_and(|all| all.iter().all(is_filter))))
+}
+
+pub(crate) fn workers_of(consumers: &ConsumerList, stream: &StreamInfo) -> Vec<Worker> {
     let responding = consumers.infos.iter().map(|info| Worker {
+        name: info.name.clone(),
         id: Some(concealed(&info.name)),
         created_ns: info.created.as_deref().and_then(parse_time_ns),
         sequence: info.delivered.stream,
         deliveries: info.is_led().then_some(info.delivered.consumer),
         acknowledged: info.ack_floor.consumer,
-        receives_all: receives_all(&info.config),
+        covers_stream: covers_stream(info, stream),
+        starts_at_first: info
+            .config
+            .get("deliver_policy")
+            .is_none_or(|policy| policy == "all"),
         serves_copy: reader_of(&info.config).is_some(),
     });
     let silent = consumers.unresponsive.iter().map(|name| Worker {

@@ -7,8 +7,9 @@ mod live;
 mod unreplaced;
 
 pub(crate) use inquiry::{Inquiry, Unread, Verdict, ask_about_history};
+pub use live::concealed;
 pub(crate) use live::{
-    concealed, counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of,
-    sight_consumer, sight_stream, workers_of,
+    counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of, sight_consumer,
+    sight_stream, workers_of,
 };
 pub(crate) use unreplaced::Unreplaced;

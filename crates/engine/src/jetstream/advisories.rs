@@ -2,13 +2,12 @@
 
 use futures_util::{Stream, StreamExt as _, future};
 use serde::Deserialize;
-use serde_json::Value;
 
+use super::announcements::{AUDIT, Announcement};
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 
 const PREFIX: &str = "$JS.EVENT.ADVISORY.STREAM.";
-const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 
 /// An operation on a stream, by any client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,23 +88,11 @@ impl Connection {
     pub async fn removal_advisories(
         &self,
     ) -> Result<impl Stream<Item = (String, String)> + Unpin + Send + use<>> {
-        #[derive(Deserialize)]
-        struct Audit {
-            id: String,
-            subject: String,
-            response: String,
-        }
         let messages = self.client().subscribe(AUDIT).await;
         let messages = messages.map_err(RequestError::disconnected(AUDIT))?;
         let stream_of = |payload: &[u8]| {
-            let audit: Audit = serde_json::from_slice(payload).ok()?;
-            let (call, stream) = audit.subject.rsplit_once('.')?;
-            let is_removal =
-                call.ends_with(".STREAM.PURGE") || call.ends_with(".STREAM.MSG.DELETE");
-            let response: Value =
-                serde_json::from_str(is_removal.then_some(&audit.response)?).ok()?;
-            (response["success"] == true && response["purged"] != 0)
-                .then(|| (audit.id, stream.to_owned()))
+            let Announcement { id, request, .. } = Announcement::parse(payload)?;
+            (request.removed_messages() > 0).then_some((id, request.stream))
         };
         Ok(messages.filter_map(move |one| future::ready(stream_of(&one.payload))))
     }

@@ -104,6 +104,16 @@ pub struct ConsumerList {
     pub unresponsive: Vec<String>,
 }
 
+impl ConsumerList {
+    /// Returns when each consumer was created that only a client deletes.
+    pub(crate) fn creation_times(&self) -> BTreeMap<String, String> {
+        let lasting = self.infos.iter().filter(|info| is_lasting(&info.config));
+        lasting
+            .filter_map(|info| Some((info.name.clone(), info.created.clone()?)))
+            .collect()
+    }
+}
+
 /// How far a push consumer is, and whether it has a subscriber.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Subscription {

@@ -3,6 +3,7 @@
 pub(crate) use super::account::AccountTotals;
 pub use super::account::Usage;
 pub use super::advisories::{StreamAdvisory, StreamOperation};
+pub use super::announcements::{Announcement, Deafness, RequestFeed};
 pub use super::command_line::{is_unprintable, option_words, quote};
 pub use super::consumer::ConsumerInfo;
 pub(crate) use super::consumer::ConsumerList;

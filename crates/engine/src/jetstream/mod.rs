@@ -3,6 +3,7 @@
 mod account;
 mod account_loading;
 mod advisories;
+mod announcements;
 mod batches;
 mod buckets;
 mod cache;
@@ -56,6 +57,7 @@ mod tls;
 mod tls_first;
 mod transfers;
 mod turn;
+mod uptime;
 mod versions;
 mod violations;
 

@@ -15,6 +15,8 @@ pub(super) struct Violations {
     publishes: broadcast::Sender<String>,
     /// The subscription for the replies to all requests, if the server denied it. It stays denied.
     replies: watch::Sender<Option<String>>,
+    /// The last other subscription that the server has denied.
+    subscription: watch::Sender<Option<String>>,
     inbox_prefix: String,
 }
 
@@ -23,6 +25,7 @@ impl Violations {
         Self {
             publishes: broadcast::Sender::new(CAPACITY),
             replies: watch::Sender::default(),
+            subscription: watch::Sender::default(),
             inbox_prefix: format!("{inbox_prefix}."),
         }
     }
@@ -41,6 +44,9 @@ impl Violations {
             {
                 self.replies.send_replace(Some(subject.to_owned()));
             }
+            Some(("Subscription", subject)) => {
+                self.subscription.send_replace(Some(subject.to_owned()));
+            }
             _ => {}
         }
     }
@@ -48,6 +54,15 @@ impl Violations {
     /// Returns a receiver of the subjects to which publishing is denied from now on.
     pub(super) fn denied_publishes(&self) -> broadcast::Receiver<String> {
         self.publishes.subscribe()
+    }
+
+    pub(super) async fn wait_denied_subscription(&self, subject: &str) {
+        let mut denied = self.subscription.subscribe();
+        // The sender lives as long as `self`.
+        let _is_denied = denied
+            .wait_for(|denied| denied.as_deref() == Some(subject))
+            .await
+            .is_ok();
     }
 
     /// Waits until the server denies publishing to a relevant subject, or subscribing to replies. Includes

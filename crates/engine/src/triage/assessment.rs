@@ -182,10 +182,10 @@ fn summarize_streams(outage: &Outage) -> Option<String> {
                 Need::ChoiceOfHistory,
                 Need::Republication,
             ],
-            "messages seem to be missing from",
+            "you have to decide about the messages of",
         ),
         (
-            &[Need::Positions],
+            &[Need::Positions, Need::Acceptance],
             "consumers are gone or have started again in",
         ),
         (&[Need::Room], "there is no room in"),

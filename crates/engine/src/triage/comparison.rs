@@ -60,6 +60,7 @@ impl Situation {
             if is_dismissed || options.allows(absence.kind.topic(), &path) {
                 self.open_checks
                     .skip_check(format!("{path} is accepted: {}", absence.summary()));
+                self.has_accepted_losses = true;
             } else {
                 let key = StreamKey::new(id, &absence.stream);
                 self.absences.entry(key).or_default().push(absence);
@@ -99,6 +100,7 @@ impl Situation {
                 id,
                 name,
                 max_payload: system.max_payload() as u64,
+                starts_ns: &self.starts_ns,
                 is_read_by_login: by_logins.contains_key(id),
             };
             let mut absences = compare_with_backups(view, &all, backups, &mut facts).await;
@@ -129,19 +131,17 @@ impl Situation {
         }
         if !unread.is_empty() {
             let what = format!(
-                "whether streams of {} {REGROWN}; that needs a login, and a meta leader",
+                "whether streams of {} {REGROWN}; that needs a --context for each, and a meta leader",
                 list(unread)
             );
-            self.open_checks.0.push(Unchecked::skipped(what).routine());
+            self.open_checks.0.push(Unchecked::skipped(what));
         }
         if !late.is_empty() {
             let what = format!(
                 "whether streams of {} {REGROWN}, because their messages were not read in time; raise --time-limit",
                 list(late)
             );
-            self.open_checks
-                .0
-                .push(Unchecked::unanswered(what).routine());
+            self.open_checks.0.push(Unchecked::unanswered(what));
         }
     }
 

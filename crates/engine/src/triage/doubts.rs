@@ -85,6 +85,8 @@ impl Stream<'_> {
             Need::Positions
         } else if can_republish {
             Need::Republication
+        } else if alike.iter().all(|absence| absence.is_irreversible()) {
+            Need::Acceptance
         } else {
             Need::Attention
         };

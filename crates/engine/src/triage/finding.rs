@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::outage::{Basis, Need};
 use super::result::{Case, Condition};
 use super::situation::Situation;
-use crate::audit::Backup;
+use crate::audit::{Backup, Severity};
 use crate::copies::StreamKey;
 use crate::survey::Placement;
 
@@ -126,6 +126,20 @@ impl Finding {
     /// Whether its stream has lost messages, and the user has to decide about its restore.
     pub(super) fn has_open_loss(&self, situation: &Situation, key: &StreamKey) -> bool {
         self.case == Case::Unknown && situation.has_certain_loss(key)
+    }
+
+    /// Whether its loss is certain, and the user has to choose the repair.
+    pub(super) fn needs_choice(&self, situation: &Situation, key: &StreamKey) -> bool {
+        let choices = [
+            Need::ChoiceOfHistory,
+            Need::Republication,
+            Need::Positions,
+            Need::Acceptance,
+        ];
+        let mut absences = situation.absences.get(key).into_iter().flatten();
+        self.case == Case::Unknown
+            && choices.contains(&self.need)
+            && absences.any(|absence| absence.severity == Severity::Critical)
     }
 
     pub(super) fn with_new_nodes(mut self, placement: Placement, number: usize) -> Self {

@@ -3,9 +3,9 @@
 //! Suppose that ORDERS is restored up to sequence 400 while its mirror is at 500. The mirror skips the new messages 401
 //! to 500, and then looks current. Only the messages show the difference, so both accounts need a login.
 //!
-//! The comparison gets a quarter of the remaining time. It starts where a second history would begin: after the ends of
+//! The comparison gets half of the remaining time. It starts where a second history would begin: after the ends of
 //! recent backups, at the upstream's creation, at the starts of its servers, and after its longest pauses. It then
-//! compares up to 1,000 other messages, or 64 if either stream exceeds 16 MiB. A larger copy is listed as not checked.
+//! compares up to 1,000 other messages, or 64 if either stream exceeds 16 MiB. The details list a larger copy as not checked.
 //! For a source of a bucket, a second search checks that the copy has the upstream's values.
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::jetstream::RequestError;
 use crate::links::{Comparison, Depth, ForkSearch, Readable};
 
 /// The part of the remaining time in which further messages are compared, after the anchors of all copies.
-const SHARE_OF_TIME: u32 = 4;
+const SHARE_OF_TIME: u32 = 2;
 
 /// Why a copy was not compared with its upstream.
 #[derive(Clone, Copy)]
@@ -41,7 +41,13 @@ impl From<RequestError> for Unread {
 }
 
 /// A copy and an upstream, with what their messages show.
-type Compared = (StreamKey, StreamKey, Result<Comparison, Unread>);
+pub(super) struct Compared {
+    copy: StreamKey,
+    upstream: StreamKey,
+    result: Result<Comparison, Unread>,
+    /// Whether more time would have compared more messages.
+    is_cut_short: bool,
+}
 
 impl Situation {
     /// Compares each copy with each of its upstreams.
@@ -67,25 +73,40 @@ impl Situation {
             links
                 .into_iter()
                 .map(|(copy, upstream, mut link)| async move {
-                    if let Some(link) = link.as_mut().ok().filter(|_| Instant::now() < end) {
-                        // What it leaves out is listed as not checked.
-                        let _ended = timeout_at(end, link.compare(Depth::All)).await;
+                    let mut is_cut_short = Instant::now() >= end;
+                    if let Some(link) = link.as_mut().ok().filter(|_| !is_cut_short) {
+                        is_cut_short = timeout_at(end, link.compare(Depth::All)).await.is_err();
                     }
-                    let compared = link.map(|link| link.comparison());
-                    (copy.clone(), upstream, compared)
+                    Compared {
+                        copy: copy.clone(),
+                        upstream,
+                        result: link.map(|link| link.comparison()),
+                        is_cut_short,
+                    }
                 }),
         )
         .await
     }
 
     pub(super) fn add_forks(&mut self, forks: Vec<Compared>, backups: Option<&SystemBackups>) {
-        let [mut unread, mut sampled, mut late] = [const { BTreeSet::new() }; 3];
-        for (copy, upstream, compared) in forks {
-            match compared {
+        let [mut unread, mut sampled, mut unfinished, mut late] = [const { BTreeSet::new() }; 4];
+        for Compared {
+            copy,
+            upstream,
+            result,
+            is_cut_short,
+        } in forks
+        {
+            match result {
                 Ok(Comparison::Parted(fork)) => self.forks.extend([(copy, (upstream, fork))]),
                 Ok(Comparison::NoDifference) => {}
                 Ok(comparison) => {
-                    sampled.insert(self.label(&copy));
+                    let list = if is_cut_short {
+                        &mut unfinished
+                    } else {
+                        &mut sampled
+                    };
+                    list.insert(self.label(&copy));
                     if let Some(backups) = backups.filter(|_| comparison == Comparison::Sampled) {
                         self.note_sample(&copy, &upstream, backups);
                     }
@@ -107,14 +128,20 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.open_checks.skip_check(format!(
-                "whether a restored upstream has overtaken these copies, which needs the logins of both, with `STREAM.MSG.GET`: {}",
+                "whether a restored upstream has overtaken these copies, which needs a --context for both, with `STREAM.MSG.GET`: {}",
                 list(&unread)
             ));
         }
         if !sampled.is_empty() {
-            self.open_checks.skip_check(format!(
-                "some messages of these copies, because they are too many, or they or their upstreams have removed them: {}",
+            self.open_checks.skip_routinely(format!(
+                "some messages of these copies, because they have over 1,000, or they or their upstreams have removed them: {}",
                 list(&sampled)
+            ));
+        }
+        if !unfinished.is_empty() {
+            self.open_checks.skip_check(format!(
+                "some messages of these copies, for lack of time (raise --time-limit): {}",
+                list(&unfinished)
             ));
         }
         if !late.is_empty() {

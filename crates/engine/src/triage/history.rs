@@ -145,7 +145,7 @@ impl Stream<'_> {
                 format!("{}; {place} has {saved}", loss.summary())
             } else {
                 format!(
-                    "{}its backups have two histories: {place} has {saved}, and the later {} has {}",
+                    "{}it has begun again: {place} has {saved} from before, and the later {} has {}",
                     self.describe_empty_server(seen),
                     self.place(newest),
                     newest.messages,

@@ -60,6 +60,7 @@ pub(super) enum Question {
     OtherHistory,
     SavedMessages,
     LostPositions,
+    RepeatedWork,
     DamagedReplica,
     NoBackup,
     Oddity,

@@ -6,6 +6,7 @@
 //! `observe` collects a `situation`. `diagnosis` and `history` judge each stream, and `assessment` reduces all that to an
 //! `outage`. `plan` chooses the measures, and `wording` turns them into steps. `recovery` follows them for `--apply`.
 
+mod accidents;
 mod accounts;
 mod assessment;
 mod commands;

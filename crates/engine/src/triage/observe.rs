@@ -277,7 +277,7 @@ impl Situation {
             });
         let names = list(&Vec::from_iter(unread.map(|(key, _)| self.label(key))));
         if !names.is_empty() {
-            self.open_checks.skip_check(format!("whether these streams are ahead of their sources, which needs a login and a recent message of each source: {names}"));
+            self.open_checks.skip_check(format!("whether these streams are ahead of their sources, which needs a --context and a recent message of each source: {names}"));
         }
     }
 

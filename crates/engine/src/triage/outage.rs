@@ -67,6 +67,8 @@ pub(super) enum Need {
     Republication,
     /// Its consumers are gone, or behind their positions in a backup.
     Positions,
+    /// Its consumers have repeated their work, which no step undoes.
+    Acceptance,
     /// A server can't start its replica, and the others are sound.
     NewReplica,
     /// It has reached a limit of its own, and rejects messages.

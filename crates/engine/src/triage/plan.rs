@@ -181,6 +181,7 @@ impl Plan<'_> {
             Need::Positions,
             Measure::RestorePositions,
         );
+        self.ask_each(Question::RepeatedWork, &[Need::Acceptance], |_| {});
         self.offer(Question::NoBackup, Need::Backup, Measure::FindBackups);
         self.offer(Question::Oddity, Need::Attention, Measure::FollowLines);
     }

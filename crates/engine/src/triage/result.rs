@@ -10,6 +10,7 @@ use super::evidence::Evidence;
 use super::task::{Command, Task};
 use crate::audit::Unchecked;
 use crate::survey::Quorum;
+use lifeboat_archive::internal::model::accident::Accident;
 use lifeboat_archive::internal::model::finding::Findings;
 
 /// What a system needs.
@@ -164,6 +165,8 @@ pub struct Triage {
     pub verdict: Verdict,
     /// What has happened, in a sentence.
     pub summary: String,
+    /// What has cost streams their messages or consumers, in the order of time.
+    pub accidents: Vec<Accident>,
     /// The servers, by name.
     pub nodes: BTreeMap<String, NodeState>,
     /// The meta group. A standalone server has none.
@@ -203,6 +206,9 @@ pub struct StreamTriage {
     pub missing: Vec<Condition>,
     /// The backup to restore.
     pub backup: Option<BackupChoice>,
+    /// Whether its loss is certain, and only its repair is unknown.
+    #[serde(skip)]
+    pub needs_choice: bool,
     #[serde(skip)]
     pub evidence: Evidence,
 }

@@ -2,6 +2,7 @@
 
 use futures_util::future::BoxFuture;
 
+use super::accidents::find_accidents;
 use super::assessment::{assess, summarize};
 use super::commands::Commands;
 use super::diagnosis::diagnose;
@@ -40,9 +41,11 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
     let outage = assess(situation, &findings);
     let commands = Commands { situation, options };
     let mut steps = word(commands, &findings, &plan(&outage));
+    let accidents = find_accidents(situation, &findings);
     let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
         account: situation.account_name(&key.account).clone(),
         evidence: commands.evidence_of(&key, &finding),
+        needs_choice: finding.needs_choice(situation, &key),
         stream: key.name,
         case: finding.case,
         detail: finding.detail,
@@ -76,6 +79,10 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
         Verdict::Undecided if steps.is_empty() => String::from(
             "The servers and their streams work, but a check that could reveal a loss has not run. Add what its line names, or accept the gap with --allow and the name in brackets.",
         ),
+        Verdict::Healthy if situation.has_accepted_losses => format!(
+            "the system works, apart from the losses that you accept: {}, nothing to do",
+            count(streams.len() as u64, "stream")
+        ),
         Verdict::Healthy => {
             format!(
                 "the system is healthy: {}, nothing to do",
@@ -98,6 +105,7 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
         findings: findings_of(need, &summary, &unchecked),
         verdict,
         summary,
+        accidents,
         nodes: situation.nodes.clone(),
         meta_group: call.meta_quorum(),
         meta_leader,
@@ -185,9 +193,8 @@ fn find_unchecked(situation: &Situation, backups: Option<&SystemBackups>) -> Vec
         lagging.map(|(key, _)| situation.label(key)),
     ));
     if !lagging.is_empty() {
-        facts.skip_check(format!(
-            "whether these streams catch up with each of their sources: {lagging}"
-        ));
+        let what = format!("whether these streams catch up with each of their sources: {lagging}");
+        facts.unchecked.push(Unchecked::skipped(what).routine());
     }
     let Some(backups) = backups else {
         let what = String::from(

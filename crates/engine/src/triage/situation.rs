@@ -33,6 +33,11 @@ impl OpenChecks {
         self.0.push(Unchecked::skipped(what));
     }
 
+    /// Records a check that no option would make.
+    pub(super) fn skip_routinely(&mut self, what: impl Into<String>) {
+        self.0.push(Unchecked::skipped(what).routine());
+    }
+
     pub(super) fn check_unanswered(&mut self, what: impl Into<String>) {
         self.0.push(Unchecked::unanswered(what));
     }
@@ -126,6 +131,9 @@ pub(super) struct Situation {
     /// The streams of which only a sample was compared after a restart.
     #[cfg_attr(test, serde(default))]
     pub(super) samples: BTreeSet<StreamKey>,
+    /// Whether options hide a loss.
+    #[cfg_attr(test, serde(default))]
+    pub(super) has_accepted_losses: bool,
     pub(super) open_checks: OpenChecks,
 }
 
@@ -251,17 +259,19 @@ impl Situation {
             .seen(key)
             .is_some_and(|seen| seen.info.settings().is_queue());
         let absences = self.absences.get(key).into_iter().flatten();
-        let consumers = absences.filter_map(|absence| {
-            Some(LostConsumer {
-                // An encrypted repository has only a digest of the name.
-                name: absence
-                    .consumer
-                    .as_deref()
-                    .filter(|name| !name.starts_with('*'))?,
-                backup: absence.backup()?,
-                ack_floor: absence.ack_floor,
-            })
-        });
+        let consumers = absences
+            .filter(|absence| !absence.is_irreversible())
+            .filter_map(|absence| {
+                Some(LostConsumer {
+                    // An encrypted repository has only a digest of the name.
+                    name: absence
+                        .consumer
+                        .as_deref()
+                        .filter(|name| !name.starts_with('*'))?,
+                    backup: absence.backup()?,
+                    ack_floor: absence.ack_floor,
+                })
+            });
         consumers
             .filter(|consumer| !is_queue || consumer.ack_floor.is_none())
             .collect()

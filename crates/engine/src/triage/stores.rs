@@ -94,7 +94,7 @@ impl Situation {
         }
         if !unread.is_empty() {
             self.open_checks.skip_check(format!(
-                "whether restarted servers have dropped damaged messages, which needs a login and at most 100,000 gaps: {}",
+                "whether restarted servers have dropped damaged messages, which needs a --context and at most 100,000 gaps: {}",
                 list(&unread)
             ));
         }

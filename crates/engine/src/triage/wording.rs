@@ -100,11 +100,13 @@ impl Draft<'_> {
         }
         let mut branch = self.branch();
         branch.add_all(remedy);
-        step.answers.push(Answer {
-            kind: words.kind,
-            text: words.yes.to_owned(),
-            steps: branch.finish(),
-        });
+        if question != Question::RepeatedWork {
+            step.answers.push(Answer {
+                kind: words.kind,
+                text: words.yes.to_owned(),
+                steps: branch.finish(),
+            });
+        }
         step.answers.extend(self.answer_to_accept(keys));
         self.steps.push(step);
     }
@@ -203,6 +205,13 @@ impl QuestionWords {
                     " should return to their positions in the backup.",
                 ],
                 "To bring them back",
+            ),
+            Question::RepeatedWork => repair(
+                [
+                    "Check what the consumers of",
+                    " have done twice. No restore undoes that.",
+                ],
+                "",
             ),
             Question::DamagedReplica => repair(
                 [

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::point::SystemPoint;
+use crate::keys::Identities;
 use crate::repository::Repository;
 use crate::writer::Round;
 use lifeboat_archive::internal::compat::remarks::findings_of;
@@ -31,7 +32,8 @@ impl SystemRound {
                 if let Some(incident) =
                     incidents.find(|incident| incident.to_string() == event.text)
                 {
-                    event.text = incident.describe(Some(repository.location()));
+                    event.text =
+                        incident.describe(Some(repository.location()), &Identities::default());
                 }
                 events.push(event.in_account(name));
             }

@@ -3,12 +3,16 @@
 //!
 //! A second writer fails to create the same number, and reads the repository again. There are no locks, and no clock decides.
 
+mod adjustment;
 mod background;
+mod blame;
 mod job;
+mod listener;
 mod next_point;
 mod owner;
 mod pace;
 mod recovery;
+mod request_log;
 mod round;
 mod schedule;
 mod stages;

@@ -10,6 +10,7 @@ use super::state::State;
 use crate::hold::{Hold, keep_largest};
 use crate::incident::{Incident, IncidentKind};
 use crate::point::{ClockStep, Point, Unconfirmed, now};
+use crate::requests::StoredRequests;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::model::{Identity, NameFilter};
 use lifeboat_archive::internal::offline::StreamRecord;
@@ -50,6 +51,7 @@ pub(super) fn next_point(
         unexplained: changes.record.unexplained.clone(),
         incidents: previous
             .map_or_else(Vec::new, |previous| state.pruned.later_incidents(previous)),
+        requests: StoredRequests::default(),
         holds: Vec::new(),
         recoveries: previous
             .map_or_else(Vec::new, |previous| state.pruned.later_recoveries(previous)),
@@ -208,7 +210,10 @@ fn follow_clock(point: &mut Point, previous: &Point, first_listed: u64) {
 
 /// Returns the kind of incident that a loss is, if it is one.
 fn classify(loss: &Loss, messages_before: u64, open: &[&Incident]) -> Option<IncidentKind> {
-    if loss.messages > 0 && (loss.is_copy || loss.messages >= messages_before.div_ceil(2)) {
+    if loss.messages > 0
+        && (loss.is_copy || loss.messages >= messages_before.div_ceil(2))
+        && messages_before > 0
+    {
         return Some(IncidentKind::Emptied);
     }
     let is_covered = open.iter().any(|incident| incident.covers_later_losses);
@@ -230,6 +235,7 @@ fn carry_over(point: &mut Point, state: &State, previous: &Point, changes: &Chan
         match changes.record.streams.get(stream) {
             Some(StreamRecord::Saved { .. }) => match changes.streams.get(stream) {
                 Some(change) if change.continuity == Continuity::Replaced => {
+                    loss.damages.clone_from(&change.loss.damages);
                     incident = Some(IncidentKind::Replaced);
                 }
                 Some(change) => {
@@ -256,25 +262,30 @@ fn carry_over(point: &mut Point, state: &State, previous: &Point, changes: &Chan
         if incident != Some(IncidentKind::Deleted) {
             point.streams.insert(stream.clone(), *version);
         }
-        point.incidents.extend(
-            incident
-                .filter(|_| baseline.is_some())
-                .map(|kind| Incident {
+        point
+            .incidents
+            .extend(incident.filter(|_| baseline.is_some()).map(|kind| {
+                Incident {
                     stream: stream.clone(),
                     kind,
                     point: point.number,
                     noticed_at: point.ended_at,
                     point_before: previous.number,
                     messages_before,
-                    lost_messages: loss.messages,
+                    lost_messages: loss.messages.max(loss.unread_messages),
                     is_exact: loss.is_exact,
                     doubtful_messages: loss.doubtful_messages,
-                    lost_consumers: loss.consumers,
-                    follows_edit: loss.follows_edit,
+                    lost_consumers: loss.consumers().map(str::to_owned).collect(),
+                    intact_at: Some(previous.began_at.min(previous.time_of(stream))),
+                    gone_messages: baseline.zip(changes.streams.get(stream)).map(
+                        |(earlier, change)| earlier.live().difference_len(change.baseline.live()),
+                    ),
+                    damages: loss.damages,
+                    requests: StoredRequests::default(),
                     covers_later_losses: kind == IncidentKind::Reduced
                         && own.len() >= MAX_INCIDENTS,
-                }),
-        );
+                }
+            }));
     }
 }
 

@@ -47,9 +47,17 @@ impl RecoverySearch<'_> {
                     && other.point == point.number
                     && other.lost_messages == 0
             };
+            // Likewise, a consumer that is back at its earlier position is behind the previous point.
+            let is_return = |other: &Incident| {
+                let mut consumers = other.lost_consumers.iter();
+                other.stream == *stream
+                    && other.point == point.number
+                    && !other.has_lost_messages()
+                    && consumers.all(|name| incident.lost_consumers.contains(name))
+            };
             point
                 .incidents
-                .retain(|other| *other != incident && !is_restore(other));
+                .retain(|other| *other != incident && !is_restore(other) && !is_return(other));
             point.recoveries.push(Recovery {
                 stream: stream.clone(),
                 incident: incident.point,
@@ -68,13 +76,11 @@ impl RecoverySearch<'_> {
 
     async fn is_recovered(&self, incident: &Incident, change: &StreamChange) -> Result<bool> {
         let previous = self.state.baselines.get(&incident.stream);
-        let had_consumers =
-            previous.is_some_and(|previous| previous.has_any_consumer(&incident.lost_consumers));
         // Most points only continue their streams, and need no request. But a restored stream can continue an empty one.
         let was_empty = previous.is_some_and(|previous| previous.live().is_empty());
         let has_changed = match incident.has_lost_messages() {
             true => was_empty || change.continuity != Continuity::Continued,
-            false => !had_consumers && change.baseline.has_any_consumer(&incident.lost_consumers),
+            false => change.baseline.has_any_consumer(&incident.lost_consumers),
         };
         if !has_changed {
             return Ok(false);

@@ -6,8 +6,11 @@ use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
 
+use super::adjustment::adjust;
 use super::background::Background;
+use super::blame::{Blame, StoredTimes};
 use super::job::Job;
+use super::listener::Listener;
 use super::next_point::{differs, keep_failures, next_point, point_with_stream};
 use super::owner::{Ownership, check_owner};
 use super::recovery::RecoverySearch;
@@ -51,6 +54,7 @@ pub struct Writer {
     /// Whether the next point gets full backups.
     is_full: bool,
     allowed_deletions: Option<NameFilter>,
+    listener: Listener,
 }
 
 /// A round before its account is read.
@@ -77,6 +81,7 @@ impl Writer {
             is_adopting: false,
             is_full: false,
             allowed_deletions: None,
+            listener: Listener::default(),
         }
     }
 
@@ -182,6 +187,9 @@ impl Writer {
             self.is_adopting,
         )
         .await?;
+        if !is_forced {
+            self.listener.listen(connection);
+        }
         for baseline in state.baselines.values_mut().filter(|_| self.is_full) {
             baseline.request_full_backup();
         }
@@ -226,7 +234,10 @@ impl Writer {
             scratch: _scratch,
         } = start;
         let repository = &self.repository.with_patience(is_forced);
+        self.events
+            .add_all(topics::POINT_NOTE, self.listener.take_note().await);
         let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        Blame::new(&self.listener, state).add_purges(&mut changes);
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
         if changes
             .streams
@@ -243,6 +254,11 @@ impl Writer {
         };
         let mut notes = Box::pin(search.close_incidents(&changes, &mut point)).await?;
         notes.extend(notes_of(&changes));
+        let stored = Blame::new(&self.listener, state).store(
+            &mut point,
+            &changes,
+            &repository.recipients,
+        )?;
         let mut missing = missing_of(&point, &changes);
         let mut events = events_of(&point, &state.pruned.open_incidents(&point), &changes);
         if let Some(previous) = &state.newest {
@@ -264,6 +280,16 @@ impl Writer {
             self.events
                 .add_all(topics::UNUSUAL_POINT, ownership.warning);
             self.events.extend(events);
+        }
+        if let Some(state) = self.state.as_ref().filter(|_| !is_forced) {
+            let stored = if is_new {
+                stored
+            } else {
+                StoredTimes::default()
+            };
+            self.listener
+                .log()
+                .advance(&state.baselines, &stored.listed, &stored.blamed);
         }
         (self.is_adopting, self.is_full) = (false, false);
         self.start_jobs(connection);
@@ -349,22 +375,5 @@ impl Writer {
         // It must not continue a stream that was dropped meanwhile.
         self.state = Some(state).filter(|state| state.pruned.dropped == dropped);
         Ok(())
-    }
-}
-
-/// Removes the losses that are allowed, and the names that an encrypted repository must not show.
-fn adjust(changes: &mut Changes, repository: &Repository, allowed: Option<&NameFilter>) {
-    for (stream, change) in &mut changes.streams {
-        if allowed.is_some_and(|names| names.matches(stream)) {
-            let allowed = std::mem::take(&mut change.loss);
-            let removed = allowed.messages.max(allowed.undecided_messages);
-            // A purge of most messages can be an accident even here.
-            if removed >= change.baseline.live().len() {
-                change.loss.undecided_messages = removed;
-            }
-        }
-        if repository.is_encrypted() {
-            change.baseline.conceal_consumers();
-        }
     }
 }

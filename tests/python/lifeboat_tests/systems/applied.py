@@ -42,7 +42,7 @@ async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
         assert await read_all(servers) == before
         for text in ("Continuing", "shop/ORDERS         20     3  none"):
             assert text in output, output
-        expect_shown("The servers work", output)
+        expect_shown("shop/ORDERS lost", output)
         assert not (path / "lifeboat-recovery.json").exists()
 
 

@@ -148,11 +148,11 @@ async def position_comes_from_before_the_consumer_began_again(path: Path) -> Non
         shop = await start(servers)
         await shop.create("ORDERS")
         payloads = await shop.publish("ORDERS", 9)
-        for finished in (8, 2):
+        for finished, code in ((8, 0), (2, 10)):
             await shop.api("CONSUMER.DELETE.ORDERS.worker")
             await add_worker(shop, "ORDERS")
             await consume(shop, "ORDERS", finished)
-            await servers.expect(0, f"backup account --repo repo {SHOP}")
+            await servers.expect(code, f"backup account --repo repo {SHOP}")
 
         restore = f"restore consumer ORDERS worker --repo repo {SHOP}"
         await servers.expect(0, f"{restore} --if-exists replace")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from lifeboat_tests.advice.fixtures import consume
 from lifeboat_tests.months import devices
 from lifeboat_tests.months.site import Site
 from lifeboat_tests.server import reserve_port
@@ -126,6 +127,7 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
         point = "backup account --repo r --context shop"
         config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
         await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 25})
+        await consume(shop, "ORDERS", 20)
         await servers.expect(0, point)
         await shop.publish("ORDERS", 20)
         await shop.api("STREAM.UPDATE.ORDERS", config | {"max_msgs": 100})
@@ -140,7 +142,7 @@ async def prune_keeps_the_point_before_an_undecided_removal(path: Path) -> None:
             await shop.create(f"S{number}")
             await servers.expect(0, point)
             await servers.expect(
-                0, "audit --repo r --context shop", "lost after point 1"
+                0, "audit --repo r --context shop --details", "lost after point 1"
             )
             await servers.expect(
                 0,
@@ -167,7 +169,7 @@ async def directory_after_a_point_hides_no_wipe(path: Path) -> None:
         await shop.publish("ORDERS", 30)
         await save(servers, "b/1")
         await servers.expect(10, ACCOUNT_AUDIT, "lost 20 messages")
-        await servers.expect(11, TRIAGE, "two histories")
+        await servers.expect(11, TRIAGE, "was deleted or lost, and created again")
 
 
 async def devices_that_disconnect_lose_nothing(path: Path) -> None:
@@ -215,7 +217,7 @@ async def new_worker_of_a_work_queue_raises_no_alarm(path: Path) -> None:
         await shop.add_consumer("JOBS", "worker")
         await save(servers, "--repo r")
         await expect_quiet(servers)
-        await servers.expect(0, TRIAGE, "point 1 (10 messages of JOBS)")
+        await servers.expect(0, f"{TRIAGE} --details", "point 1 (10 messages of JOBS)")
 
 
 async def expiry_of_a_last_message_fails_no_restore(path: Path) -> None:

@@ -72,4 +72,4 @@ async def backups_of_a_drill_need_an_option_elsewhere(path: Path) -> None:
         result = await production.expect(0, f"backup stream ORDERS own {SHOP}")
         assert "drill" not in result.stderr, result
         manifest = json.loads((path / "own/lifeboat.json").read_text())
-        assert manifest["version"] == 3 and "drill" not in manifest, manifest
+        assert "drill" not in manifest, manifest

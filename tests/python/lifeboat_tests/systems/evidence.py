@@ -48,7 +48,7 @@ async def purge_is_found_by_the_slowest_consumer(path: Path) -> None:
         await shop.api("STREAM.PURGE.EVENTS")
         await shop.publish("EVENTS", 3)
         await consume(shop, "EVENTS", 3, "fast")
-        await expect_loss(servers, "has lost 20 messages")
+        await expect_loss(servers, "lost 20 messages")
 
 
 async def work_of_a_fast_and_a_slow_consumer_is_no_loss(path: Path) -> None:
@@ -75,7 +75,7 @@ async def lowered_limit_is_a_loss_once_it_removes_messages(path: Path) -> None:
         for source in SOURCES:
             await servers.expect(0, f"audit --context shop {source}")
         await update(shop, "ORDERS", max_msgs=18)
-        await expect_loss(servers, " 12 messages", "an edit of its limits")
+        await expect_loss(servers, " 12 messages", "max_msgs lowered from 40 to 18")
 
 
 async def shorter_history_is_a_loss_and_a_longer_one_is_not(path: Path) -> None:
@@ -89,7 +89,7 @@ async def shorter_history_is_a_loss_and_a_longer_one_is_not(path: Path) -> None:
         for source in SOURCES:
             await servers.expect(0, f"audit --context shop {source}")
         await update(shop, "KV_carts", max_msgs_per_subject=2)
-        await expect_loss(servers, "an edit of its limits")
+        await expect_loss(servers, "max_msgs_per_subject lowered from 5 to 2")
 
 
 async def purge_of_a_subject_is_counted_exactly(path: Path) -> None:
@@ -103,7 +103,7 @@ async def purge_of_a_subject_is_counted_exactly(path: Path) -> None:
         await put(shop, "ORDERS", "aaaa")
         without_login = "audit --all-accounts --sys-context sys --backups b"
         await servers.expect(10, without_login, "has lost at least 3 messages")
-        await expect_loss(servers, "has lost 7 messages")
+        await expect_loss(servers, "lost 7 messages")
 
 
 async def purge_of_unsaved_messages_is_a_lower_bound(path: Path) -> None:
@@ -114,7 +114,7 @@ async def purge_of_unsaved_messages_is_a_lower_bound(path: Path) -> None:
         await save(servers)
         await shop.publish("ORDERS", 5)
         await shop.api("STREAM.PURGE.ORDERS")
-        await expect_loss(servers, "has lost at least 20 messages")
+        await expect_loss(servers, "lost at least 20 messages")
 
 
 async def create_bucket(shop: Plain) -> None:

@@ -136,7 +136,7 @@ async def older_incidents_are_a_gap(path: Path) -> None:
         await servers.expect(11, REPO_TRIAGE, "older open incidents")
 
 
-async def purge_that_work_has_hidden_is_a_gap_on_an_older_server(path: Path) -> None:
+async def purge_that_work_has_hidden_is_a_loss_on_an_older_server(path: Path) -> None:
     async with Servers(path, accounts=SHOP, version="2.12.8") as servers:
         shop = await start(servers)
         await shop.create("JOBS", retention="workqueue")
@@ -149,7 +149,7 @@ async def purge_that_work_has_hidden_is_a_gap_on_an_older_server(path: Path) -> 
         await consume(shop, "JOBS", 35)
         await servers.run(ADD_POINT)
 
-        await servers.expect(10, "audit --context shop --repo r")
-        await servers.expect(11, REPO_TRIAGE, "[unchecked-incident]")
+        await servers.expect(10, "audit --context shop --repo r", "JOBS lost 20")
+        await servers.expect(11, REPO_TRIAGE, "JOBS lost 20")
         await servers.expect(0, "accept JOBS --context shop --repo r")
         await servers.expect(0, REPO_TRIAGE)

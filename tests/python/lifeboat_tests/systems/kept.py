@@ -94,7 +94,7 @@ async def prune_keeps_the_point_before_every_loss(path: Path) -> None:
             await put(shop, "ORDERS.lost", name)
             saved = await servers.expect(0, f"{POINT} --json")
             await shop.api("STREAM.PURGE.ORDERS", {"filter": "ORDERS.lost"})
-            await servers.expect(10, POINT, "stream ORDERS has lost", "[incident]")
+            await servers.expect(10, POINT, "ORDERS", " lost ", "[incident]")
             return int(saved.json["point"]["number"])
 
         prune = "repo prune --repo r --keep 0s"
@@ -120,7 +120,7 @@ async def small_loss_needs_the_choice_of_a_point(path: Path) -> None:
         await servers.expect(0, POINT)
         await shop.api("STREAM.PURGE.ORDERS", {"seq": 3})
         orders += await shop.publish("ORDERS", 2)
-        await servers.expect(10, POINT, "has lost 2 messages")
+        await servers.expect(10, POINT, "lost 2 messages")
         await servers.expect(0, POINT)
 
         await servers.expect(15, RESTORE, "--at last-good")
@@ -144,7 +144,7 @@ async def system_reports_a_small_loss(path: Path) -> None:
         restore = f"restore system --repo r --dry-run {servers.logins()}"
         await servers.expect(0, point)
         await shop.api("STREAM.PURGE.ORDERS", {"seq": 3})
-        await servers.expect(10, point, "account shop: stream ORDERS has lost 2")
+        await servers.expect(10, point, "account shop: ORDERS lost 2")
         await servers.expect(15, restore, "--at last-good")
         await servers.expect(12, "repo export a --repo r", "[point-after-loss]")
 
@@ -203,7 +203,7 @@ async def lowered_limit_is_an_incident(path: Path) -> None:
         await update(shop, "ORDERS", max_msgs=7)
         audit = await servers.run(f"lifeboat audit --repo r {SHOP}")
         assert "lacks 3 messages that a purge or an edit" in audit.stdout, audit
-        await servers.expect(10, POINT, "3 messages to a purge or an edit")
+        await servers.expect(10, POINT, "lowered from 10 to 7", "removed 3 messages")
 
 
 async def unselected_stream_is_restored_as_incomplete(path: Path) -> None:

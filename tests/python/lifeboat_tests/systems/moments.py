@@ -208,7 +208,7 @@ async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
         shop = await start_with_queue(servers)
         await drain(shop, (await shop.read("ORDERS"))[-1])
         triage = f"triage {servers.logins()} --allow no-backups"
-        await servers.expect(0, triage, "have removed them: shop/JOBS")
+        await servers.expect(0, f"{triage} --details", "have removed them: shop/JOBS")
         link = {"name": "ORDERS", "external": {"api": "$JS.hub.API"}}
         await shop.create("EDGE", mirror=link)
         result = await servers.run(f"lifeboat {triage}")

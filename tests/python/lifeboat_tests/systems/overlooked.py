@@ -71,7 +71,9 @@ async def jobs_that_a_full_queue_drops_are_a_warning(path: Path) -> None:
 
             await place.back_up()
             await shop.publish("JOBS", 8)
-            await servers.expect(11, f"triage {place.options}", "has dropped 8 jobs")
+            await servers.expect(
+                11, f"triage {place.options}", "JOBS lost at least 8 messages"
+            )
             await place.back_up()
             assert await place.losses() == ["messages-gone"]
             await servers.expect(0, f"accept shop/JOBS {place.options}")
@@ -230,4 +232,4 @@ async def purge_before_a_later_backup_names_the_earlier_one(path: Path) -> None:
             await place.back_up()
             result = await servers.run(f"lifeboat triage {place.options}")
             result.expect(11, "16 messages")
-            assert "two histories" not in result.stdout, result
+            assert "has begun again" not in result.stdout, result

@@ -211,7 +211,8 @@ async def hundreds_of_lost_streams_fit_a_screen(path: Path) -> None:
         await servers.rebuild()
         options = "--backups b --time-limit 2m"
         text = (await servers.expect(10, f"triage {servers.logins()} {options}")).stdout
-        assert "500 streams" in text.splitlines()[0], text
+        assert "and 488 more were deleted or lost" in text.splitlines()[0], text
+        assert "500 streams" in text.splitlines()[1], text
         assert sum(len(line) // 120 + 1 for line in text.splitlines()) <= 30, text
         await follow_triage(servers, options)
         assert len(cases_of(await wait_triage(servers, options, 0))) == 500

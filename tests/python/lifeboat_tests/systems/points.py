@@ -109,7 +109,7 @@ async def old_incidents_cost_no_later_messages(path: Path) -> None:
             await follow_triage(servers, "--repo r --context shop")
             assert await read_all(servers) == before
         triage = "lifeboat triage --sys-context sys --repo r"
-        (await servers.run(triage)).expect(11, "--at 1: it lacks 1 message")
+        (await servers.run(triage)).expect(11, "--at 1: it lacks at least 1 message")
         (await servers.run(f"{triage} --accept shop/ORDERS")).expect(0)
 
 

@@ -394,7 +394,7 @@ async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
         await servers.expect(0, f"backup system {source}")
         for queue in ("LOST", "RESTORED"):
             await shop.api(f"STREAM.PURGE.{queue}")
-        await servers.expect(10, f"backup system {source}", "has lost 20")
+        await servers.expect(10, f"backup system {source}", "lost 20")
         options = "--at last-good --if-exists replace --include shop/RESTORED"
         await servers.expect(0, f"restore system {options} {source}")
         await shop.publish("LOST", 40)
@@ -407,10 +407,7 @@ async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
             await work(shop, "RESTORED", 5)
             result = (await servers.run(f"lifeboat triage --json {source}")).json
             assert cases_of(result)["shop/RESTORED"] == "healthy", result
-            if version == "2.15.1":
-                assert cases_of(result)["shop/LOST"] == "unknown", result
-            else:
-                assert "LOST" in unchecked_streams(result, "open incident"), result
+            assert cases_of(result)["shop/LOST"] == "unknown", result
 
     for version, retries in (("2.12.8", 0), ("2.15.1", 30)):
         async with Servers(path / version, accounts=("shop",), version=version) as one:

@@ -1,7 +1,6 @@
 //! Accounts for the jobs of a queue: a job that was never delivered was not finished.
 
 use super::history::is_recreated;
-use super::sighting::Worker;
 use super::span::Span;
 use super::verdict::{Doubt, Evidence, Ledger};
 use crate::Sequences;
@@ -54,42 +53,10 @@ impl Span<'_> {
         ledger.add_doubt(Doubt::Jobs, rest);
     }
 
-    /// Singles out the undelivered jobs among those that a full queue can have evicted. `rest` has the jobs that no limit explains.
-    pub(super) fn account_for_evicted_jobs(&self, rest: &Sequences, ledger: &mut Ledger) {
-        // A limit per subject replaces a waiting job on purpose.
-        if self.later.rules.limits.per_subject.is_some() {
-            return;
-        }
-        let mut unexpired = self.removed.clone();
-        self.apply_age(&mut unexpired, &mut Ledger::default());
-        let [all, unexplained] =
-            [&unexpired, rest].map(|jobs| self.find_largest_shortfall(jobs).jobs);
-        let evicted = all
-            .saturating_sub(unexplained)
-            .min(ledger.count(Doubt::NearLimit));
-        if evicted > 0 {
-            let others = ledger.undecided.remove(&Doubt::NearLimit).unwrap_or(0) - evicted;
-            ledger.add_doubt(Doubt::NearLimit, others);
-            ledger.add_doubt(Doubt::EvictedJobs, evicted);
-        }
-    }
-
-    /// Returns the later state of the very same consumer.
-    fn follow(&self, before: &Worker) -> Option<&Worker> {
-        self.later
-            .workers
-            .iter()
-            .flatten()
-            .find(|now| match before.created_ns {
-                Some(_) => now.created_ns == before.created_ns,
-                None => now.id == before.id && now.created_ns < self.earlier.read_at_ns,
-            })
-    }
-
     /// A job stays until a consumer without a filter has received it.
     fn find_largest_shortfall(&self, removed: &Sequences) -> Shortfall {
         let shortfalls = self.earlier.workers.iter().flatten().filter_map(|before| {
-            let now = self.follow(before).filter(|now| now.receives_all)?;
+            let now = self.follow(before).filter(|now| now.receives_all())?;
             let earlier_deliveries = before.deliveries?;
             let new_deliveries = now.deliveries?.checked_sub(earlier_deliveries)?;
             Some(Shortfall {
@@ -124,7 +91,7 @@ impl Span<'_> {
         let mut workers = self.later.workers.iter().flatten();
         if !is_interest
             && workers.clone().next().is_some()
-            && workers.all(|worker| !worker.receives_all)
+            && workers.all(|worker| !worker.receives_all())
         {
             return Some(doubt);
         }
@@ -145,7 +112,7 @@ impl Span<'_> {
         };
         let (copies, workers): (Vec<_>, Vec<_>) =
             later.iter().partition(|worker| worker.serves_copy);
-        if !copies.is_empty() && !workers.iter().any(|worker| worker.receives_all) {
+        if !copies.is_empty() && !workers.iter().any(|worker| worker.receives_all()) {
             return 0;
         }
         let deliveries = workers.iter().map(|now| {

@@ -3,7 +3,7 @@
 //! A [`Sighting`] is a stream at one moment, from a backup, a restore point or a server.
 //!
 //! - [`relate`] says whether the later sighting continues the history of the earlier one.
-//! - [`explain`] says which removed messages are explained, lost or undecided.
+//! - [`explain`] says which removed messages are explained, lost or undecided, and which a consumer has missed.
 //! - [`is_loss_undone`] recognizes a restore, from a third sighting.
 //! - [`wanted`] lists the reads that could change these verdicts.
 //! - [`LastCopied`] relates a mirror or a source to its upstream.
@@ -24,13 +24,14 @@ mod removals;
 mod rules;
 mod sighting;
 mod span;
+mod unread;
 mod values;
 mod verdict;
 
 pub use copies::{CopiedContent, CopyDoubt, Fit, LastCopied, SavedUpstream, UpstreamStart};
 pub use history::{find_other_history, has_expired, is_recreated, relate};
 pub use limits::{EXPIRY_SKEW_NS, Fullness, is_expiry_skew};
-pub use positions::{CurrentPosition, SavedPosition, find_lost_position};
+pub use positions::{CurrentPosition, LostPosition, SavedPosition, find_lost_position};
 pub use probes::{Probe, wanted};
 pub use recovery::{count_gap_after, is_loss_undone};
 pub(crate) use remains::{Remains, relate_remains, relate_unordered};
@@ -39,4 +40,4 @@ pub use rules::{Rules, StreamKind};
 pub use sighting::{
     Answers, CopyPosition, Counts, EarlierLimits, End, KeyChanges, Mark, Sighting, Worker,
 };
-pub use verdict::{Doubt, Evidence, Ledger, Parting, Relation};
+pub use verdict::{Certainty, Deliveries, Doubt, Evidence, Ledger, Parting, Relation, Unread};

@@ -11,6 +11,8 @@ pub struct SavedPosition {
     pub delivered: u64,
     /// Whether the consumer is known to have been here. An archive can lack the start of an unused consumer.
     pub is_known: bool,
+    /// Whether the consumer of this name was created later.
+    pub is_replaced: bool,
 }
 
 /// A consumer, as its leader reports it.
@@ -23,6 +25,8 @@ pub struct CurrentPosition {
     /// Whether it receives every message after its start, so that its count shows a skip.
     pub is_unfiltered: bool,
     pub starts_at_end: bool,
+    /// Whether its stream is a work queue, which has no finished message to deliver again.
+    pub removes_finished: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,6 +35,8 @@ pub enum LostPosition {
     Repeats,
     /// The consumer has started again at the end of its stream.
     Skips,
+    /// The consumer has delivered acknowledged messages again, and has caught up.
+    HasRepeated,
 }
 
 pub fn find_lost_position(
@@ -49,14 +55,12 @@ pub fn find_lost_position(
     let has_omitted_since =
         |sequence| passed_since(sequence).saturating_sub(stream.gaps()) > deliveries;
 
-    // After a loss or a rollback, it has delivered every message before its position. Only a client moves it past them.
-    let is_moved = now.receives_all && has_omitted_since(0);
     let next = now
         .delivered
         .stream
         .saturating_add(1)
         .max(stream.first_sequence);
-    if has_restarted && !is_moved && now.pending > 0 && next <= saved.ack_floor.stream {
+    if (has_restarted || saved.is_replaced) && now.pending > 0 && next <= saved.ack_floor.stream {
         return Some(LostPosition::Repeats);
     }
     let has_skipped = if has_restarted {
@@ -64,7 +68,24 @@ pub fn find_lost_position(
     } else {
         saved.is_known && now.is_unfiltered && has_omitted_since(saved.delivered)
     };
-    (now.starts_at_end && has_skipped).then_some(LostPosition::Skips)
+    if now.starts_at_end {
+        return has_skipped.then_some(LostPosition::Skips);
+    }
+
+    // A restore moves a consumer to its saved position, so that it counts only the later messages and a few redeliveries.
+    let surplus = deliveries.saturating_sub(passed_since(saved.ack_floor.stream));
+    let has_read_all = if now.is_unfiltered {
+        now.receives_all && !has_omitted_since(0)
+    } else {
+        !has_restarted
+    };
+    let has_repeated = ((has_restarted || saved.is_replaced) && surplus > deliveries / 4)
+        || (saved.is_replaced && has_read_all);
+    let has_finished_messages = saved.ack_floor.consumer > 0
+        && stream.messages > 0
+        && stream.first_sequence <= saved.ack_floor.stream;
+    (has_repeated && has_finished_messages && !now.removes_finished)
+        .then_some(LostPosition::HasRepeated)
 }
 
 #[cfg(test)]
@@ -73,6 +94,15 @@ mod tests {
 
     /// The backup has the consumer at sequence 50, and the stream now has 100 messages.
     fn judge(deliveries: u64, sequence: u64, starts_at_end: bool) -> Option<LostPosition> {
+        judge_successor(deliveries, sequence, starts_at_end, false)
+    }
+
+    fn judge_successor(
+        deliveries: u64,
+        sequence: u64,
+        starts_at_end: bool,
+        is_replaced: bool,
+    ) -> Option<LostPosition> {
         let saved = SavedPosition {
             ack_floor: SequencePair {
                 consumer: 50,
@@ -80,6 +110,7 @@ mod tests {
             },
             delivered: 50,
             is_known: true,
+            is_replaced,
         };
         let now = CurrentPosition {
             delivered: SequencePair {
@@ -90,6 +121,7 @@ mod tests {
             receives_all: !starts_at_end,
             is_unfiltered: true,
             starts_at_end,
+            removes_finished: false,
         };
         let stream = Counts {
             messages: 100,
@@ -107,8 +139,24 @@ mod tests {
     }
 
     #[test]
-    fn work_and_a_reset_by_a_client_lose_no_position() {
+    fn consumer_that_has_caught_up_again_has_repeated() {
+        assert_eq!(
+            judge_successor(100, 100, false, true),
+            Some(LostPosition::HasRepeated)
+        );
+        assert_eq!(judge(40, 60, false), Some(LostPosition::HasRepeated));
+    }
+
+    #[test]
+    fn consumer_that_is_set_back_repeats() {
+        assert_eq!(judge(0, 20, false), Some(LostPosition::Repeats));
+    }
+
+    #[test]
+    fn work_and_a_restore_lose_no_position() {
         assert_eq!(judge(70, 70, true), None);
-        assert_eq!(judge(0, 20, false), None);
+        assert_eq!(judge(100, 100, false), None);
+        assert_eq!(judge_successor(0, 50, false, true), None);
+        assert_eq!(judge_successor(53, 100, false, true), None);
     }
 }

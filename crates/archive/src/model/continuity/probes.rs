@@ -3,7 +3,7 @@
 use super::history::{find_other_history, relate};
 use super::removals::explain;
 use super::sighting::Sighting;
-use super::verdict::{Doubt, Ledger, Parting, Relation};
+use super::verdict::{Doubt, Parting, Relation};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Probe {
@@ -31,7 +31,7 @@ pub fn wanted(earlier: &Sighting, later: &Sighting) -> Vec<Probe> {
         relate(earlier, later),
         Relation::Parted(Parting::Recreated) | Relation::Unknown(Doubt::CreationTime)
     );
-    let has_changed = ledger != Ledger::default();
+    let has_changed = ledger.gone() > 0 || ledger.unread().is_some();
     let has_inner_gaps = later.counts.gaps() > 0 && later.counts.first_sequence <= earlier.newest();
     let compares_keys =
         rules.replaces_values() && (has_changed || (has_inner_gaps && later.live.is_none()));
@@ -52,7 +52,7 @@ pub fn wanted(earlier: &Sighting, later: &Sighting) -> Vec<Probe> {
         (Probe::Recount, is_suspect),
         (
             Probe::Consumers,
-            is_recreated || (is_suspect && rules.is_queue()),
+            is_recreated || (is_suspect && rules.is_queue()) || ledger.unread().is_some(),
         ),
         (
             Probe::FirstMessage,

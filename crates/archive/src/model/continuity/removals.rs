@@ -3,7 +3,6 @@
 use super::edits::TightestLimits;
 use super::history::relate;
 use super::limits::is_expiry_skew;
-use super::rules::StreamKind;
 use super::sighting::{EarlierLimits, Sighting};
 use super::span::Span;
 use super::verdict::{Doubt, Ledger, Relation};
@@ -22,6 +21,7 @@ pub fn explain(earlier: &Sighting, later: &Sighting) -> Ledger {
         ledger = Ledger::default();
         ledger.add_doubt(Doubt::CreationTime, span.removed.len());
     }
+    ledger.deliveries = span.account_for_deliveries();
     ledger.has_unsaved_removals = !span.removed.is_empty() && span.unseen() > 0;
     ledger
 }
@@ -66,11 +66,10 @@ fn explain_span(span: &Span<'_>) -> Ledger {
     let mut ledger = Ledger::default();
     ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
     let rest = span.apply_limits(span.removed.clone(), &mut ledger);
-    if has_transient_messages(earlier, later) {
+    if span.has_transient_messages() {
         ledger.add_doubt(Doubt::Transient, rest.len());
     } else if later.rules.is_queue() {
         span.account_for_jobs(&rest, &mut ledger);
-        span.account_for_evicted_jobs(&rest, &mut ledger);
     } else if later.rules.replaces_values() {
         span.account_for_values(&rest, &mut ledger);
     } else {
@@ -82,12 +81,6 @@ fn explain_span(span: &Span<'_>) -> Ledger {
         ledger.add_doubt(Doubt::ExpirySkew, skewed);
     }
     ledger
-}
-
-fn has_transient_messages(earlier: &Sighting, later: &Sighting) -> bool {
-    let rules = &later.rules;
-    let has_ttls = rules.allows_ttls && (earlier.may_have_ttls || later.may_have_ttls);
-    has_ttls || rules.allows_schedules || rules.kind == StreamKind::Mqtt
 }
 
 /// Counts the new gaps of a stream whose configuration makes none. Their messages can be newer than the earlier sighting.

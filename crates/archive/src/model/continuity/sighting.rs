@@ -55,9 +55,11 @@ pub struct End {
     pub is_exact: bool,
 }
 
-/// A consumer, as far as it accounts for the jobs of a queue.
+/// A consumer, as far as its deliveries account for messages.
 #[derive(Debug, Clone, Default)]
 pub struct Worker {
+    /// Empty unless a server has reported the consumer.
+    pub name: String,
     /// The digest of its name, if that is known.
     pub id: Option<String>,
     pub created_ns: Option<i64>,
@@ -66,9 +68,18 @@ pub struct Worker {
     pub deliveries: Option<u64>,
     /// The number of deliveries up to its ack floor.
     pub acknowledged: u64,
-    pub receives_all: bool,
+    /// Whether its filters match all subjects of its stream.
+    pub covers_stream: bool,
+    /// Whether it began at the first message.
+    pub starts_at_first: bool,
     /// Whether it serves a mirror or a source. It then counts from zero whenever the copy connects.
     pub serves_copy: bool,
+}
+
+impl Worker {
+    pub(super) fn receives_all(&self) -> bool {
+        self.covers_stream && self.starts_at_first
+    }
 }
 
 /// The messages of an earlier sighting that a bucket lacks, although nothing has replaced them.

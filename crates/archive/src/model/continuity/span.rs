@@ -1,6 +1,7 @@
 //! What has come and gone between two sightings.
 
-use super::sighting::Sighting;
+use super::rules::StreamKind;
+use super::sighting::{Sighting, Worker};
 use crate::Sequences;
 
 pub(super) struct Span<'a> {
@@ -34,6 +35,24 @@ impl<'a> Span<'a> {
             .counts
             .last_sequence
             .saturating_sub(self.earlier.end.sequence)
+    }
+
+    /// Returns the later state of the very same consumer. A restart can move its creation time by a moment.
+    pub(super) fn follow(&self, before: &Worker) -> Option<&Worker> {
+        let is_same = |now: &&Worker| {
+            let is_namesake = before.id.is_some() && now.id == before.id;
+            let has_same_time = before.created_ns.is_some() && now.created_ns == before.created_ns;
+            (has_same_time && (is_namesake || before.id.is_none()))
+                || (is_namesake && now.created_ns < self.earlier.read_at_ns)
+        };
+        self.later.workers.iter().flatten().find(is_same)
+    }
+
+    pub(super) fn has_transient_messages(&self) -> bool {
+        let rules = &self.later.rules;
+        let has_ttls =
+            rules.allows_ttls && (self.earlier.may_have_ttls || self.later.may_have_ttls);
+        has_ttls || rules.allows_schedules || rules.kind == StreamKind::Mqtt
     }
 
     /// Returns the most earlier messages that the stream still has.

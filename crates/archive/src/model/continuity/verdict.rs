@@ -35,8 +35,6 @@ pub enum Doubt {
     ResetConsumer,
     /// The limits were edited, and at most a new or a lower one removes the messages.
     EditOrPurge,
-    /// A full queue has evicted jobs that its consumer has not received, unless that was reset.
-    EvictedJobs,
     /// The earlier or the current limits can have removed the messages.
     EditedLimits,
     /// A key is gone, and so is a later message that can have deleted it.
@@ -67,7 +65,6 @@ impl Doubt {
             | Self::RecreatedQueue
             | Self::ResetConsumer
             | Self::EditOrPurge
-            | Self::EvictedJobs
             | Self::EditedLimits
             | Self::UnseenDeletion
             | Self::ExpirySkew
@@ -96,6 +93,34 @@ pub enum Evidence {
     Copy(String),
 }
 
+/// How strongly a lack of deliveries shows a loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Certainty {
+    /// A crash can have lost this many from the count.
+    Slight,
+    /// A reset of the consumer can have lowered its count.
+    UnlessReset,
+    Certain,
+}
+
+/// The least number of messages that have gone before a consumer received them. The worst one compares as the greatest.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Unread {
+    pub certainty: Certainty,
+    pub messages: u64,
+    pub consumer: String,
+}
+
+/// Whether the consumers have received the messages that are gone.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Deliveries {
+    #[default]
+    Unknown,
+    /// Each has counted a delivery for every one.
+    Complete,
+    Lacking(Unread),
+}
+
 /// The numbers of the messages that an earlier sighting has, and a later one lacks or may lack.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ledger {
@@ -106,6 +131,8 @@ pub struct Ledger {
     pub undecided: BTreeMap<Doubt, u64>,
     /// Whether messages are gone too that were published after the earlier sighting.
     pub has_unsaved_removals: bool,
+    /// This includes such later messages, and those that limits explain.
+    pub deliveries: Deliveries,
 }
 
 impl Ledger {
@@ -115,7 +142,26 @@ impl Ledger {
 
     /// Whether a healthy stream can have this ledger at every sighting.
     pub(super) fn is_routine(&self) -> bool {
-        self.lost == 0 && self.undecided.keys().all(|doubt| doubt.is_routine())
+        self.lost == 0
+            && self.unread().is_none()
+            && self.undecided.keys().all(|doubt| doubt.is_routine())
+    }
+
+    /// Returns what a consumer has missed, if that is more than a crash explains.
+    pub fn unread(&self) -> Option<&Unread> {
+        match &self.deliveries {
+            Deliveries::Lacking(unread) if unread.certainty > Certainty::Slight => Some(unread),
+            Deliveries::Lacking(_) | Deliveries::Complete | Deliveries::Unknown => None,
+        }
+    }
+
+    /// Returns the most earlier messages that are gone, for whatever reason.
+    pub fn gone(&self) -> u64 {
+        let undecided = self.undecided.values().copied();
+        undecided.fold(
+            self.lost.saturating_add(self.explained),
+            u64::saturating_add,
+        )
     }
 
     /// Whether a number of lost messages is the whole loss, because ordinary work has removed all others.

@@ -5,8 +5,10 @@ use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::dismissal::acceptance_of;
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
+use crate::backup::{ConsumerSite, PositionLoss};
 use crate::jetstream::{ConsumerInfo, StreamInfo};
-use lifeboat_archive::internal::model::continuity::Sighting;
+use lifeboat_archive::internal::model::accident::Damage;
+use lifeboat_archive::internal::model::continuity::{LostPosition, Sighting, is_recreated};
 
 impl Pair<'_> {
     /// Positions are compared only in a stream that has `continued` its backups. The consumers in a backup of an outage are not
@@ -18,13 +20,17 @@ impl Pair<'_> {
         sighting: &Sighting,
         continued: Option<&StreamInfo>,
     ) -> Vec<Absence> {
-        let mut absences = self.find_differences(pairs, stream, continued).await;
+        let mut absences = self
+            .find_differences(pairs, stream, sighting, continued)
+            .await;
         if !absences.is_empty() {
             let valid = Vec::from_iter(pairs.iter().copied().filter(|pair| {
                 !self.is_of_outage(pair.backup, &pair.baseline.sighting(), sighting)
             }));
             if valid.len() < pairs.len() {
-                absences = self.find_differences(&valid, stream, continued).await;
+                absences = self
+                    .find_differences(&valid, stream, sighting, continued)
+                    .await;
             }
         }
         absences
@@ -34,6 +40,7 @@ impl Pair<'_> {
         self,
         pairs: &[Self],
         stream: &StreamFacts,
+        sighting: &Sighting,
         continued: Option<&StreamInfo>,
     ) -> Vec<Absence> {
         // A backup from between the loss of a position and its restore has the wrong one.
@@ -42,40 +49,85 @@ impl Pair<'_> {
                 .iter()
                 .any(|pair| pair.baseline.holdings().is_restored(consumer))
         });
-        let find = |consumer| {
-            pairs
+        let mut absences = Vec::new();
+        for consumer in consumers {
+            for pair in pairs
                 .iter()
-                .find_map(|pair| pair.find_lost_position(consumer, continued?))
-        };
-        let mut absences = Vec::from_iter(consumers.filter_map(find));
+                .filter(|pair| pair.owes_consumer(&consumer.name))
+            {
+                let Some(info) = continued else { break };
+                if let Some(loss) = pair.find_lost_position(consumer, info, sighting).await {
+                    absences.push(pair.position_gone(consumer, info, loss));
+                    break;
+                }
+            }
+        }
         absences.extend(self.find_lost_consumers(pairs, stream).await);
         absences
     }
 
-    fn find_lost_position(self, consumer: &ConsumerInfo, info: &StreamInfo) -> Option<Absence> {
-        let floor = self
-            .baseline
-            .holdings()
-            .lost_ack_floor(consumer, &info.state)?;
-        let remedy = match info.settings().is_queue() {
-            true => String::from(
+    async fn find_lost_position(
+        self,
+        consumer: &ConsumerInfo,
+        stream: &StreamInfo,
+        sighting: &Sighting,
+    ) -> Option<PositionLoss> {
+        let holdings = self.baseline.holdings();
+        let is_recorded = self
+            .recorded_loss()
+            .is_some_and(|loss| loss.names_consumer(&consumer.name));
+        // The restore of a stream can date its consumers anew.
+        let trusted_since_ns = if holdings.find_later_creation(consumer).is_none()
+            || is_recreated(&self.baseline.sighting(), sighting)
+        {
+            None
+        } else if is_recorded {
+            Some(i64::MIN)
+        } else {
+            self.reader.trusted_since(stream).await
+        };
+        holdings.find_lost_position(
+            consumer,
+            ConsumerSite {
+                stream,
+                trusted_since_ns,
+            },
+        )
+    }
+
+    fn position_gone(
+        self,
+        consumer: &ConsumerInfo,
+        info: &StreamInfo,
+        loss: PositionLoss,
+    ) -> Absence {
+        let floor = loss.ack_floor;
+        let is_over = loss.kind == LostPosition::HasRepeated;
+        let remedy = if is_over {
+            String::from(
+                "it has delivered those messages again, so check for work that was done twice",
+            )
+        } else if info.settings().is_queue() {
+            String::from(
                 "do not delete it, because a queue can drop its jobs with it; compare the jobs with those of the backup",
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "`lifeboat restore consumer` with --if-exists replace --sequence {} moves it back",
                 floor.saturating_add(1)
-            ),
+            )
         };
         let what = format!(
             "consumer {} had acknowledged up to sequence {floor}, has started again, and is at {} now; {remedy}",
             consumer.name, consumer.delivered.stream
         );
-        Some(Absence {
+        let absence = Absence {
             consumer: Some(consumer.name.clone()),
-            ack_floor: Some(floor),
+            ack_floor: (!is_over).then_some(floor),
             detail: format!("{what}, or {}", self.acceptance_of_consumer(&consumer.name)),
             ..self.absence(AbsenceKind::PositionGone, &what)
-        })
+        };
+        self.with_accident(absence, loss.damage, None)
     }
 
     fn consumer_gone(self, consumer: String) -> Absence {
@@ -86,11 +138,12 @@ impl Pair<'_> {
             self.backup.path.display(),
             self.acceptance_of_consumer(&consumer)
         );
-        Absence {
-            consumer: Some(consumer),
+        let absence = Absence {
+            consumer: Some(consumer.clone()),
             detail,
             ..self.absence(AbsenceKind::ConsumerGone, what)
-        }
+        };
+        self.with_accident(absence, Damage::ConsumerDeleted { consumer }, None)
     }
 
     fn acceptance_of_consumer(self, consumer: &str) -> String {
@@ -103,6 +156,7 @@ impl Pair<'_> {
                 let lacking = pair.baseline.lacking_consumers(self.name, names.iter());
                 lacking
                     .into_iter()
+                    .filter(|consumer| pair.owes_consumer(consumer))
                     .map(|consumer| pair.consumer_gone(consumer))
             });
             absences.collect::<Vec<_>>()

@@ -5,8 +5,9 @@ use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::confirmation::Extent;
 use crate::audit::dismissal::acceptance_of;
 use crate::continuity::Verdict;
+use lifeboat_archive::internal::model::accident::{Damage, Figure};
 use lifeboat_archive::internal::model::continuity::{
-    Doubt, Evidence, Ledger, Parting, Relation, Sighting, is_recreated,
+    Certainty, Doubt, Evidence, Ledger, Parting, Relation, Sighting, Unread, is_recreated,
 };
 use lifeboat_archive::internal::model::{count, count_or_more};
 
@@ -25,6 +26,38 @@ impl Pair<'_> {
     }
 
     pub(super) fn describe_loss(self, verdict: &Verdict, stream: &Sighting) -> Option<Absence> {
+        let absence = self.word_loss(verdict, stream)?;
+        let (saved, ledger) = (self.baseline.sighting(), &verdict.ledger);
+        let removed = match ledger.lost + ledger.count(Doubt::EditOrPurge) {
+            0 => ledger.count(Doubt::ResetConsumer) + ledger.count(Doubt::ReplacedInterest),
+            messages => messages,
+        };
+        let is_parted = matches!(verdict.relation, Relation::Parted(_));
+        let (damage, figure) = match ledger.unread() {
+            _ if is_parted || (removed == 0 && ledger.count(Doubt::RecreatedQueue) > 0) => {
+                (Damage::of_parting(&saved, stream), self.saved_figure())
+            }
+            Some(unread) if removed == 0 => {
+                let consumer = unread.consumer.clone();
+                (
+                    Damage::Unread { consumer },
+                    Figure::AtLeast(unread.messages),
+                )
+            }
+            // The deliveries also account for the jobs that no backup has.
+            Some(unread) if stream.rules.is_queue() && unread.messages > removed => (
+                Damage::of_removal(&saved, stream, ledger),
+                Figure::AtLeast(unread.messages),
+            ),
+            Some(_) | None => (
+                Damage::of_removal(&saved, stream, ledger),
+                Figure::new(removed, ledger.is_exact(removed)),
+            ),
+        };
+        Some(self.with_accident(absence, damage, Some(figure)))
+    }
+
+    fn word_loss(self, verdict: &Verdict, stream: &Sighting) -> Option<Absence> {
         let removals = self
             .describe_removals(&verdict.ledger)
             .filter(|_| !self.content.allows_deletions);
@@ -153,11 +186,6 @@ impl Pair<'_> {
                 "it lacks {} that a purge or an edit of its limits has removed (a repair needs limits that have room for them)",
                 figure(ledger, messages, "message")
             ))
-        } else if let jobs @ 1.. = ledger.count(Doubt::EvictedJobs) {
-            gone(format!(
-                "it has dropped {} that its consumer has not received, and can have been full; check its limits",
-                figure(ledger, jobs, "job")
-            ))
         } else if let jobs @ 1.. = ledger.count(Doubt::ReplacedInterest) {
             gone(format!(
                 "it has lost {}, unless a consumer that was deleted since has received them",
@@ -173,16 +201,33 @@ impl Pair<'_> {
             ))
             .doubted()
         } else {
-            return None;
+            self.describe_unread(ledger.unread()?)
         };
         Some(absence)
+    }
+
+    fn describe_unread(self, unread: &Unread) -> Absence {
+        let what = format!(
+            "it has dropped {} that its consumer {} has not received",
+            count_or_more(unread.messages, "message", false),
+            unread.consumer
+        );
+        match unread.certainty {
+            Certainty::Certain => {
+                self.messages_gone(&format!("{what}, at a limit or in a purge"), Extent::Part)
+            }
+            Certainty::UnlessReset | Certainty::Slight => {
+                self.gone_unless_reset(&what, Extent::Part)
+            }
+        }
     }
 
     pub(super) fn describe_gaps(self, gaps: u64) -> Absence {
         let what = format!(
             "it lacks {} between its first and its last one, which its limits do not remove",
-            count(gaps, "message")
+            count_or_more(gaps, "message", false)
         );
-        self.messages_gone(&what, Extent::Part)
+        let absence = self.messages_gone(&what, Extent::Part);
+        self.with_accident(absence, Damage::MessagesGone, Some(Figure::AtLeast(gaps)))
     }
 }

@@ -1,17 +1,19 @@
 //! Compares the messages of a stream with each of its backups. An earlier backup shows a loss that later ones have saved.
 
+use super::incidents::{RestoreTrace, Standing, judge_incident};
 use super::{Comparison, MAX_EARLIER_READS, Pair};
 use crate::audit::absence::Absence;
 use crate::audit::confirmation::Extent;
 use crate::audit::coverage::contradicts;
 use crate::audit::facts::StreamFacts;
-use crate::audit::omission::Omission;
+use crate::audit::omission::{Omission, Remedy};
 use crate::audit::reader::Reader;
 use crate::audit::remainder::Remainder;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
+use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{
-    Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
+    Deliveries, Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
     find_other_history, has_expired, is_recreated,
 };
 use lifeboat_archive::internal::model::count;
@@ -34,7 +36,10 @@ impl Outcome<'_> {
 
     fn lost_messages(&self) -> u64 {
         let ledger = &self.verdict.ledger;
-        (ledger.lost + ledger.count(Doubt::EditOrPurge)).max(self.new_gaps)
+        let unread = ledger.unread().map_or(0, |unread| unread.messages);
+        (ledger.lost + ledger.count(Doubt::EditOrPurge))
+            .max(self.new_gaps)
+            .max(unread)
     }
 
     fn forget_confirmed_loss(&mut self) {
@@ -46,21 +51,21 @@ impl Outcome<'_> {
         }) {
             self.verdict.ledger.lost = 0;
             self.verdict.ledger.undecided.remove(&Doubt::EditOrPurge);
+            self.verdict.ledger.deliveries = Deliveries::Unknown;
             self.new_gaps = 0;
         }
     }
 
-    /// Returns what an open incident says about the jobs that are still gone. Later work hides a purge from the counts.
-    fn recorded_loss(&self) -> Option<&String> {
-        let ledger = &self.verdict.ledger;
-        let lacks_jobs =
-            ledger.explained + ledger.count(Doubt::Jobs) + ledger.count(Doubt::NearLimit) > 0;
-        let loss = self
-            .pair
-            .content
-            .recorded_losses
-            .get(&self.pair.backup.taken_at);
-        loss.filter(|_| lacks_jobs && !self.is_recreated)
+    /// Returns what would decide a routine doubt. Nothing is left to decide if the consumers have received every job.
+    fn remedy_for(&self, omission: Omission) -> Option<Remedy> {
+        let is_delivered = self.verdict.ledger.deliveries == Deliveries::Complete;
+        let is_of_jobs = matches!(
+            omission,
+            Omission::Undecided(Doubt::Jobs | Doubt::NoCommonMessage)
+        );
+        omission
+            .remedy(self.pair.baseline.is_point())
+            .filter(|_| !(is_delivered && is_of_jobs))
     }
 
     /// Says how many messages an unusual doubt concerns, and which backup has them.
@@ -125,8 +130,13 @@ impl<'a> Pair<'a> {
             absence.messages = stable_count;
             absence.remainder = self.find_remainder(&outcomes, &inquiry.stream);
         }
-        if result.absences.is_empty() && info.settings().is_queue() {
-            self.add_recorded_loss(&outcomes, info, result);
+        if result.absences.is_empty()
+            && !self.content.allows_deletions
+            && !self.leaves_gaps_to_login()
+        {
+            let hides_restores =
+                info.settings().is_queue() && !self.reader.dates_restores(info, &inquiry);
+            add_recorded_loss(&outcomes, hides_restores, result);
         }
         if result.absences.is_empty() {
             let omissions = outcomes.iter().enumerate().flat_map(|(age, outcome)| {
@@ -138,6 +148,7 @@ impl<'a> Pair<'a> {
             });
             if let Some((omission, outcome)) = omissions.min_by_key(|(omission, _)| *omission) {
                 result.omissions.insert(omission);
+                result.remedy = outcome.remedy_for(omission);
                 result.stake = outcome
                     .describe_stake(omission)
                     .map(|stake| (omission, stake));
@@ -260,13 +271,17 @@ impl<'a> Pair<'a> {
                 verdict.ledger = ledger;
             }
             // Without the recount, the work of the last moments can look like a loss.
-            if inquiry.failures.contains_key(&Probe::Recount) {
+            if inquiry.failures.contains_key(&Probe::Recount) || !pair.owes_messages() {
                 verdict.ledger = Ledger::default();
             }
             outcomes.push(Outcome {
                 pair,
                 verdict,
-                new_gaps: count_new_gaps(&saved, &inquiry.stream),
+                new_gaps: if pair.owes_messages() {
+                    count_new_gaps(&saved, &inquiry.stream)
+                } else {
+                    0
+                },
                 is_recreated: is_recreated(&saved, &inquiry.stream),
             });
         }
@@ -297,9 +312,15 @@ impl<'a> Pair<'a> {
             && stream.counts.first_sequence > backup.last_sequence
             && !has_expired(saved, stream);
         (is_certain || is_possible).then(|| {
-            Self { backup, ..self }
+            let pair = Self { backup, ..self };
+            let absence = pair
                 .messages_gone(&what, Extent::of_messages(is_certain))
-                .doubted()
+                .doubted();
+            pair.with_accident(
+                absence,
+                Damage::of_parting(saved, stream),
+                Some(pair.saved_figure()),
+            )
         })
     }
 
@@ -315,24 +336,32 @@ impl<'a> Pair<'a> {
             .find(|outcome| outcome.new_gaps > left_out)?;
         Some(outcome.pair.describe_gaps(outcome.new_gaps - left_out))
     }
+}
 
-    /// Before nats-server 2.15, a restore leaves no trace in a queue whose jobs are done.
-    fn add_recorded_loss(
-        self,
-        outcomes: &[Outcome<'_>],
-        info: &StreamInfo,
-        result: &mut Comparison,
-    ) {
-        let recorded = outcomes
-            .iter()
-            .find_map(|outcome| Some((outcome.pair, outcome.recorded_loss()?)));
-        let Some((pair, loss)) = recorded else { return };
-        if self.reader.dates_restores(info) {
-            result
-                .absences
-                .push(pair.messages_gone(&format!("it has lost {loss}"), Extent::Part));
+/// `hides_restores` is whether only deliveries can show a restore of the stream.
+fn add_recorded_loss(outcomes: &[Outcome<'_>], hides_restores: bool, result: &mut Comparison) {
+    for outcome in outcomes {
+        let Some(recorded) = outcome.pair.recorded_loss() else {
+            continue;
+        };
+        let Some(messages) = recorded.messages else {
+            continue;
+        };
+        let trace = if outcome.is_recreated {
+            RestoreTrace::NewCreationTime
+        } else if hides_restores {
+            RestoreTrace::OnlyDeliveries
         } else {
-            result.omissions.insert(Omission::OpenIncident);
+            RestoreTrace::None
+        };
+        match judge_incident(messages, &outcome.verdict, trace) {
+            Standing::Restored => {}
+            Standing::Unknown => _ = result.omissions.insert(Omission::OpenIncident),
+            Standing::Open => {
+                return result
+                    .absences
+                    .push(outcome.pair.describe_incident(recorded, messages));
+            }
         }
     }
 }

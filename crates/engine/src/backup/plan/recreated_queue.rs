@@ -30,7 +30,7 @@ pub(super) async fn find_unfinished_jobs(
 
     // A restore gives a queue a new creation time too, but brings back its consumers and the time of its last job.
     let consumers = connection.list_consumers(queue.name()).await;
-    live.workers = consumers.ok().as_ref().map(workers_of);
+    live.workers = consumers.ok().map(|list| workers_of(&list, queue));
     live.end.time_ns = connection.last_time_ns(queue.name()).await.ok().flatten();
     let has_parted = relate(&saved, &live) == Relation::Parted(Parting::Recreated);
     has_parted.then(|| {

@@ -29,6 +29,7 @@ use crate::backup::summary::BackupSummary;
 use crate::continuity::{Unreplaced, sight_stream};
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::offline::{
     AccountRecord, BackupFiles, StreamRecord, replace_messages, sha256,
 };
@@ -66,7 +67,7 @@ pub struct StreamChange {
     pub is_snapshot: bool,
     /// What the stream had and the backup does not have, in sentences.
     pub missing: Vec<String>,
-    /// What the stream has lost since its earlier backup, unless it was replaced.
+    /// What the stream has lost since its earlier backup. If it was replaced, that has no figures.
     pub loss: Loss,
     /// Additional information, in sentences. It does not make the backup incomplete.
     pub notes: Vec<String>,
@@ -248,7 +249,7 @@ async fn find_change(
     change.notes = saved.notes;
     if let Some(previous) = previous
         && change.continuity != Continuity::Replaced
-        && !previous.live().is_subset(change.baseline.live())
+        && change.baseline.count_gone_since(previous) > 0
     {
         // The stream can have been edited before its snapshot.
         if change.is_snapshot
@@ -265,8 +266,9 @@ async fn find_change(
             _ = unreplaced.confirm(connection, &info).await;
             later.answers.keys = Some(unreplaced.into_changes(false));
         }
-        let ledger = explain_removals(connection, &info, &previous.sighting(), later).await;
-        change.loss.add_removals(&ledger);
+        let earlier = previous.sighting();
+        let ledger = explain_removals(connection, &info, &earlier, later).await;
+        change.loss.add_removals(&earlier, &start, &ledger);
     }
     Ok(change)
 }
@@ -304,6 +306,10 @@ fn compare(
             directory = target;
         }
     }
+    let mut damages = capture.lost_consumers;
+    if let (Some(previous), Continuity::Replaced) = (previous, continuity) {
+        damages = vec![Damage::of_parting(&previous.sighting(), &capture.start)];
+    }
     let change = StreamChange {
         directory,
         added,
@@ -313,7 +319,7 @@ fn compare(
         missing: backup.missing(),
         notes: Vec::new(),
         loss: Loss {
-            consumers: capture.lost_consumers,
+            damages,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),
             ..Loss::default()
         },

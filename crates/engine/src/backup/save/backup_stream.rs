@@ -268,6 +268,7 @@ pub(super) async fn finish(
         missing_consumers: gaps.missing,
         removed_meanwhile,
         stream_created: before.info.created.clone(),
+        consumers_created: before.consumers.creation_times(),
         without_consumers: !has_consumers,
         method: received.method,
         server: before.server.clone(),

@@ -55,6 +55,7 @@ pub(super) fn seal(
         saved_consumers_sha256,
         removed_meanwhile: manifest.removed_meanwhile,
         stream_created: manifest.stream_created,
+        consumers_created: manifest.consumers_created,
         without_consumers: manifest.without_consumers,
         missing: manifest.missing,
         server: manifest.server,

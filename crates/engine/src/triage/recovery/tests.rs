@@ -86,6 +86,7 @@ impl World {
             account: String::from("shop"),
             stream: String::from("ORDERS"),
             case,
+            needs_choice: false,
             detail: String::new(),
             missing: Vec::new(),
             backup: None,
@@ -95,6 +96,7 @@ impl World {
             },
         };
         Triage {
+            accidents: Vec::new(),
             verdict,
             summary: format!("{:?}", self.now),
             nodes: BTreeMap::new(),

@@ -68,6 +68,7 @@ impl Baseline {
     pub(crate) fn outline(files: &BackupFiles) -> Self {
         let mut own = Self::of_files(files, &[]);
         own.holdings.add_manifest(files);
+        own.holdings.date_consumers(files);
         if let Some(manifest) = files.manifest.as_ref().filter(|one| one.messages > 0) {
             // These are the latest sequences that its messages can have, so no loss is overstated.
             let first = manifest.last_sequence.saturating_sub(manifest.messages - 1);
@@ -104,6 +105,7 @@ impl Baseline {
         let last = parse_time_ns(&state.last_ts).map(|time_ns| (state.last_seq, time_ns));
         let mut holdings = Holdings::new(&config, &json!(state), consumers.iter().map(Into::into));
         holdings.read_at_ns = manifest.and_then(|manifest| parse_time_ns(&manifest.taken_at));
+        holdings.date_consumers(files);
         holdings.has_ttls = (!rules.allows_ttls).then_some(false);
         for (sequence, time_ns) in first.into_iter().chain(last) {
             holdings.add_message(sequence, time_ns);

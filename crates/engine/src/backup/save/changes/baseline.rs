@@ -103,6 +103,14 @@ impl Baseline {
         self.last_sequence.max(self.live.max().unwrap_or(0))
     }
 
+    /// Counts the messages that have gone since an earlier backup, with those that neither has.
+    pub fn count_gone_since(&self, earlier: &Self) -> u64 {
+        let saved = earlier.live.difference_len(&self.live);
+        let used = self.cursor().saturating_sub(earlier.cursor());
+        let stored = self.live.len() - self.live.rank(earlier.cursor());
+        saved + used.saturating_sub(stored)
+    }
+
     /// Makes the next backup a full one.
     pub fn request_full_backup(&mut self) {
         self.needs_full_backup = true;
@@ -140,6 +148,21 @@ impl Baseline {
     /// Returns the ack floor of a consumer. If that has started again, a restore point keeps the one from before.
     pub fn ack_floor(&self, consumer: &str) -> Option<u64> {
         self.holdings.ack_floor(consumer)
+    }
+
+    /// Returns when the stream was read, by the clock of its server.
+    pub fn read_at_ns(&self) -> Option<i64> {
+        self.holdings.read_at_ns
+    }
+
+    /// Returns the limits of the stream. Points of earlier releases lack them.
+    pub fn limits(&self) -> Option<&Retention> {
+        self.limits.as_ref()
+    }
+
+    /// Returns the consumers that only a client deletes. An encrypted repository has a digest of each name.
+    pub fn consumers(&self) -> &[String] {
+        self.holdings.consumers()
     }
 
     pub(crate) fn holdings(&self) -> &Holdings {
@@ -233,5 +256,6 @@ impl Baseline {
         self.fingerprint == other.fingerprint
             && self.created == other.created
             && self.limits == other.limits
+            && self.holdings.creation_times() == other.holdings.creation_times()
     }
 }

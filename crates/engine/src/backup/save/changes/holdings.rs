@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::worker::{ConsumerSummary, Worker};
-use crate::continuity::{concealed, counts_of, digest_of_limits, sight_consumer};
+use crate::continuity::{concealed, digest_of_limits};
 use crate::copies::topology_of;
-use crate::jetstream::{ConsumerInfo, StreamState, is_lasting};
+use crate::jetstream::is_lasting;
 use lifeboat_archive::internal::model::continuity;
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy, SequencePair, parse_time_ns};
+use lifeboat_archive::internal::model::{Retention, SequencePair, parse_time_ns};
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
 use lifeboat_archive::internal::{Scan, Sequences, sequences_as_text};
 
@@ -29,9 +29,6 @@ pub(crate) struct Holdings {
     /// Those that are at the start have none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     positions: BTreeMap<String, Position>,
-    /// The last deliveries of a queue's consumers whose creation times are unknown, as in backups.
-    #[serde(skip)]
-    possible_workers: BTreeMap<String, SequencePair>,
     /// The number of sequences that only the index of the archive has. A restored stream can leave them out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) late_sequences: Option<u64>,
@@ -68,12 +65,12 @@ pub(crate) struct Holdings {
     /// The time of the first message, as the server has reported it. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) first_time_ns: Option<i64>,
-    /// Only for a queue. An interest stream keeps a message until the slowest one has finished it.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    workers: Vec<Worker>,
-    /// Points before version 5 of the repository format have only the first worker.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    worker: Option<Worker>,
+    /// By the name of each consumer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    progress: BTreeMap<String, Worker>,
+    /// Points before version 5 of the repository format have only the first consumer of a queue, without its name.
+    #[serde(rename = "worker", skip_serializing_if = "Option::is_none")]
+    first_worker: Option<Worker>,
     #[serde(skip)]
     age_ns: Option<u64>,
 }
@@ -94,6 +91,11 @@ fn position_of(
     })
 }
 
+/// An encrypted repository has only a digest of each name.
+fn look_up<'a, T>(by_name: &'a BTreeMap<String, T>, name: &str) -> Option<&'a T> {
+    by_name.get(name).or_else(|| by_name.get(&concealed(name)))
+}
+
 impl Holdings {
     pub(super) fn new<'a>(
         config: &Map<String, Value>,
@@ -102,19 +104,11 @@ impl Holdings {
     ) -> Self {
         let lasting = consumers.filter(|one| is_lasting(one.config));
         let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
-        let is_queue = limits.policy != RetentionPolicy::Limits;
-        let undated = lasting
-            .iter()
-            .filter(|one| is_queue && one.created.is_none());
-        let workers = lasting.iter().copied().filter(|_| is_queue);
         Self {
             consumers: lasting.iter().map(|one| one.name.clone()).collect(),
             positions: lasting
                 .iter()
                 .filter_map(|one| position_of(one.name, one.delivered, one.ack_floor))
-                .collect(),
-            possible_workers: undated
-                .map(|one| (one.name.clone(), one.delivered))
                 .collect(),
             topology: Some(topology_of(config)),
             copied: BTreeMap::new(),
@@ -122,8 +116,16 @@ impl Holdings {
                 .age_ns
                 .and(state["first_ts"].as_str())
                 .and_then(parse_time_ns),
-            workers: workers.filter_map(Worker::of).collect(),
-            worker: None,
+            progress: lasting
+                .iter()
+                .map(|consumer| {
+                    (
+                        consumer.name.clone(),
+                        Worker::new(consumer.created, consumer.delivered),
+                    )
+                })
+                .collect(),
+            first_worker: None,
             limits: digest_of_limits(config),
             bytes: state["bytes"].as_u64(),
             subjects: state["num_subjects"].as_u64(),
@@ -165,98 +167,86 @@ impl Holdings {
             .iter()
             .filter(|one| is_lasting(&one.config));
         let saved = saved.map(|one| (&one.name, (one.delivered, one.ack_floor)));
-        let is_queue = files
-            .config()
-            .is_some_and(|config| Retention::from_config(config).policy != RetentionPolicy::Limits);
         for (name, (delivered, floor)) in BTreeMap::from_iter(archived.chain(saved)) {
             self.consumers.push(name.clone());
             self.positions.extend(position_of(name, delivered, floor));
-            self.possible_workers
-                .extend(is_queue.then(|| (name.clone(), delivered)));
+            self.progress
+                .insert(name.clone(), Worker::new(None, delivered));
         }
     }
 
-    /// A point knows the workers by their creation times, and a backup in a directory by their names.
+    /// Takes the creation times of the consumers from the manifest of a backup.
+    pub(super) fn date_consumers(&mut self, files: &BackupFiles) {
+        for (name, created) in files
+            .manifest
+            .iter()
+            .flat_map(|manifest| &manifest.consumers_created)
+        {
+            if let Some(worker) = self.progress.get_mut(name) {
+                worker.created_ns = parse_time_ns(created);
+            }
+        }
+    }
+
+    /// Returns the creation times of the consumers, in ascending order.
+    pub(super) fn creation_times(&self) -> Vec<Option<i64>> {
+        let mut times: Vec<_> = self
+            .progress
+            .values()
+            .map(|worker| worker.created_ns)
+            .collect();
+        times.sort_unstable();
+        times
+    }
+
     pub(super) fn workers(&self) -> Vec<continuity::Worker> {
+        let sight = |worker: &Worker| continuity::Worker {
+            created_ns: worker.created_ns,
+            sequence: worker.sequence,
+            deliveries: Some(worker.deliveries),
+            ..Default::default()
+        };
         let named = self.consumers.iter().map(|name| {
             let (acknowledged, _, sequence) = self.position(name).unwrap_or_default();
+            let uncounted = continuity::Worker {
+                sequence,
+                ..Default::default()
+            };
             continuity::Worker {
                 id: Some(concealed(name)),
-                sequence,
                 acknowledged,
-                deliveries: self
-                    .possible_workers
-                    .get(name)
-                    .map(|delivered| delivered.consumer),
-                ..Default::default()
+                ..self.worker(name).map_or(uncounted, sight)
             }
         });
-        let dated = self
-            .workers
-            .iter()
-            .chain(&self.worker)
-            .map(|worker| continuity::Worker {
-                created_ns: Some(worker.created_ns),
-                sequence: worker.sequence,
-                deliveries: Some(worker.deliveries),
-                ..Default::default()
-            });
-        named.chain(dated).collect()
-    }
-
-    /// Returns the sequence up to which a consumer had acknowledged, if it has started again and so repeats or skips messages.
-    pub(crate) fn lost_ack_floor(&self, now: &ConsumerInfo, stream: &StreamState) -> Option<u64> {
-        let current = sight_consumer(now)?;
-        let position = self.position(&now.name);
-        let (acks, floor, delivered) = position.unwrap_or_default();
-        let is_recreated = || {
-            self.read_at_ns < now.created.as_deref().and_then(parse_time_ns)
-                && !self.split_consumers([&now.name].into_iter()).0.is_empty()
-        };
-        let saved = continuity::SavedPosition {
-            ack_floor: SequencePair {
-                consumer: acks,
-                stream: floor,
-            },
-            delivered,
-            is_known: position.is_some() || is_recreated(),
-        };
-        continuity::find_lost_position(saved, current, &counts_of(stream)).map(|_| floor)
-    }
-
-    /// Whether a consumer was created again to continue at its saved position, as `restore consumer` does before nats-server 2.14.
-    pub(crate) fn is_restored(&self, now: &ConsumerInfo) -> bool {
-        let start = now.config.get("opt_start_seq").and_then(Value::as_u64);
-        self.position(&now.name)
-            .is_some_and(|(acks, floor, _)| acks > 0 && start == floor.checked_add(1))
+        named.chain(self.first_worker.iter().map(sight)).collect()
     }
 
     pub(super) fn ack_floor(&self, consumer: &str) -> Option<u64> {
         self.position(consumer).map(|(_, floor, _)| floor)
     }
 
-    fn position(&self, name: &str) -> Option<Position> {
-        (self.positions.get(name))
-            .or_else(|| self.positions.get(&concealed(name)))
-            .copied()
+    pub(super) fn position(&self, name: &str) -> Option<Position> {
+        look_up(&self.positions, name).copied()
     }
 
-    /// The next point must not hide that a consumer has started again.
-    pub(super) fn keep_lost_positions(
-        &mut self,
-        earlier: &Self,
-        consumers: &[ConsumerInfo],
-        stream: &StreamState,
-    ) {
-        let lost = consumers
+    pub(super) fn worker(&self, name: &str) -> Option<&Worker> {
+        look_up(&self.progress, name)
+    }
+
+    pub(super) fn consumers(&self) -> &[String] {
+        &self.consumers
+    }
+
+    pub(super) fn has_consumer(&self, name: &str) -> bool {
+        let digest = concealed(name);
+        self.consumers
             .iter()
-            .filter(|one| is_lasting(&one.config) && earlier.lost_ack_floor(one, stream).is_some());
-        self.positions.extend(lost.map(|one| {
-            (
-                one.name.clone(),
-                earlier.position(&one.name).unwrap_or_default(),
-            )
-        }));
+            .any(|known| *known == name || *known == digest)
+    }
+
+    pub(super) fn keep_position_of(&mut self, earlier: &Self, name: &str) {
+        self.positions
+            .insert(name.to_owned(), earlier.position(name).unwrap_or_default());
     }
 
     /// Adds a message. They have to come in the order of their sequences.
@@ -291,7 +281,10 @@ impl Holdings {
             .filter(|one| !one.starts_with('*'))
         {
             let position = self.positions.remove(name);
+            let worker = self.progress.remove(name);
             *name = concealed(name);
+            self.progress
+                .extend(worker.map(|worker| (name.clone(), worker)));
             self.positions
                 .extend(position.map(|one| (name.clone(), one)));
         }
@@ -310,6 +303,7 @@ impl Holdings {
     pub(super) fn keep_consumers_of(&mut self, earlier: &Self) {
         self.consumers.clone_from(&earlier.consumers);
         self.positions.clone_from(&earlier.positions);
+        self.progress.clear();
     }
 
     pub(super) fn add_consumers(&mut self, names: Vec<String>) {

@@ -40,6 +40,7 @@ use crate::backup::summary::BackupSummary;
 use crate::continuity::{sight_stream, workers_of};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
 use lifeboat_archive::internal::Sequences;
+use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::Sighting;
 use lifeboat_archive::internal::offline::{Manifest, Staging};
 
@@ -62,8 +63,8 @@ pub(crate) struct Capture {
     pub(crate) baseline: Baseline,
     pub(crate) info: StreamInfo,
     pub(crate) start: Sighting,
-    /// The consumers of its earlier backup that are gone.
-    pub(crate) lost_consumers: Vec<String>,
+    /// What has happened to the consumers of its earlier backup.
+    pub(crate) lost_consumers: Vec<Damage>,
     seen_at: String,
     /// The messages that the backup leaves out, unless it is a snapshot.
     pub(crate) retained: Option<Sequences>,
@@ -277,17 +278,22 @@ impl<'a> Increments<'a> {
         let (mut baseline, info) = (Baseline::of(&before, !has_consumers), before.info.clone());
         let has_all_names = has_consumers && before.unnamed_consumers == 0;
         let start = sight_start(connection, &before, has_all_names);
-        let lost_consumers = (previous.filter(|_| has_all_names))
-            .map(|previous| baseline.follow_consumers(previous, &before, &start));
-        if let Some(previous) = previous.filter(|_| !has_all_names) {
-            baseline.keep_consumers_of(previous);
+        let mut lost_consumers = Vec::new();
+        if let Some(previous) = previous {
+            if has_all_names {
+                lost_consumers = baseline
+                    .follow_consumers(connection, previous, &before, &start)
+                    .await;
+            } else {
+                baseline.keep_consumers_of(previous);
+            }
         }
         let checked = check_mirror(connection, &before, &mut baseline, previous).await;
         let record = |retained, unchanged| {
             let capture = Capture {
                 baseline: baseline.clone(),
                 info: info.clone(),
-                lost_consumers: lost_consumers.clone().unwrap_or_default(),
+                lost_consumers: lost_consumers.clone(),
                 start: start.clone(),
                 seen_at: now(),
                 retained,
@@ -340,7 +346,7 @@ impl<'a> Increments<'a> {
 
 fn sight_start(connection: &Connection, before: &SourceState, has_all_consumers: bool) -> Sighting {
     Sighting {
-        workers: has_all_consumers.then(|| workers_of(&before.consumers)),
+        workers: has_all_consumers.then(|| workers_of(&before.consumers, &before.info)),
         ..sight_stream(&before.info, connection.max_payload() as u64)
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::continuity::Inquiry;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::model::continuity::{Doubt, Ledger, Probe, Sighting};
+use lifeboat_archive::internal::model::accident::Damage;
+use lifeboat_archive::internal::model::continuity::{Certainty, Doubt, Ledger, Probe, Sighting};
 
 /// What a stream has lost, although its configuration does not remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -11,14 +12,15 @@ pub struct Loss {
     pub messages: u64,
     /// Whether it has lost no more than these, or than the doubtful ones.
     pub is_exact: bool,
-    /// Whether a new or lower limit can have removed some of them.
-    pub follows_edit: bool,
     /// The jobs that are gone, unless a consumer has received them that was reset or created again since.
     pub doubtful_messages: u64,
+    /// The messages that have gone before a consumer received them. Limits can explain their removal.
+    pub unread_messages: u64,
     /// The messages that ordinary work or a loss has removed, such as before a limit was raised. They are no incident.
     pub undecided_messages: u64,
-    /// The durable consumers. A name that begins with `*` was [concealed](super::baseline::Baseline::conceal_consumers).
-    pub consumers: Vec<String>,
+    /// What has happened to the messages, and to each durable consumer. A name that begins with `*` was
+    /// [concealed](super::baseline::Baseline::conceal_consumers).
+    pub damages: Vec<Damage>,
     /// Whether the stream is a mirror or has sources, so that a wipe does not change its sequences.
     pub is_copy: bool,
 }
@@ -26,24 +28,56 @@ pub struct Loss {
 impl Loss {
     /// Whether it calls for an incident.
     pub fn is_incident(&self) -> bool {
-        self.messages > 0 || self.doubtful_messages > 0 || !self.consumers.is_empty()
+        !self.damages.is_empty()
     }
 
-    pub(crate) fn add_removals(&mut self, ledger: &Ledger) {
-        let slashed = ledger.count(Doubt::EditOrPurge);
-        self.messages = ledger.lost + slashed;
-        self.follows_edit = slashed > 0;
+    /// Returns the consumers that are gone, or have lost their position.
+    pub fn consumers(&self) -> impl Iterator<Item = &str> {
+        self.damages.iter().filter_map(Damage::lost_consumer)
+    }
+
+    /// Adds the messages that announced purges have removed. Counts miss a purge if ordinary work can remove as many.
+    pub fn add_purges(&mut self, messages: u64) {
+        if messages <= self.messages {
+            return;
+        }
+        if self.messages == 0 {
+            self.damages
+                .retain(|damage| damage.lost_consumer().is_some());
+            self.damages.push(Damage::MessagesGone);
+        }
+        self.messages = messages;
+        self.is_exact = false;
+        self.doubtful_messages = 0;
+        self.unread_messages = 0;
+    }
+
+    pub(crate) fn add_removals(&mut self, earlier: &Sighting, later: &Sighting, ledger: &Ledger) {
+        self.messages = ledger.lost + ledger.count(Doubt::EditOrPurge);
         // A consumer that is gone is a loss already.
-        if self.consumers.is_empty() {
+        if self.consumers().next().is_none() {
             self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)
                 + ledger.count(Doubt::RecreatedQueue)
-                + ledger.count(Doubt::ResetConsumer)
-                + ledger.count(Doubt::EvictedJobs);
+                + ledger.count(Doubt::ResetConsumer);
         }
-        self.is_exact = ledger.is_exact(match self.messages {
-            0 => self.doubtful_messages,
-            messages => messages,
-        });
+        if self.messages > 0 || self.doubtful_messages > 0 {
+            self.damages
+                .push(Damage::of_removal(earlier, later, ledger));
+            self.is_exact = ledger.is_exact(match self.messages {
+                0 => self.doubtful_messages,
+                messages => messages,
+            });
+        } else if let Some(unread) = ledger.unread() {
+            match unread.certainty {
+                Certainty::Certain => self.unread_messages = unread.messages,
+                Certainty::UnlessReset | Certainty::Slight => {
+                    self.doubtful_messages = unread.messages
+                }
+            }
+            self.damages.push(Damage::Unread {
+                consumer: unread.consumer.clone(),
+            });
+        }
         let unusual = ledger
             .undecided
             .iter()

@@ -8,6 +8,7 @@ pub(super) mod increments;
 pub(crate) mod limits;
 pub(crate) mod losses;
 mod new_messages;
+pub(crate) mod positions;
 pub(crate) mod recovery;
 mod sighting;
 mod succession;

@@ -1,9 +1,10 @@
 //! Finds out whether a stream has been recovered since a loss.
 
 use super::baseline::Baseline;
-use crate::continuity::{ask_about_history, concealed};
-use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::continuity::Relation;
+use super::positions::ConsumerSite;
+use crate::continuity::{ask_about_history, concealed, sight_stream};
+use crate::jetstream::{Connection, ConsumerInfo};
+use lifeboat_archive::internal::model::continuity::{LostPosition, Relation, is_recreated};
 
 /// What a stream is known to have again of an earlier backup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -47,16 +48,22 @@ impl Baseline {
 
         let has_messages = verdict.shares_message || self.live.is_empty();
         let names = consumers.infos.iter().map(|consumer| &consumer.name);
-        let has_started_again = |consumer| {
-            self.holdings
-                .lost_ack_floor(consumer, &info.state)
-                .is_some()
-        };
         // The user can have accepted the loss of other consumers.
         let is_lost = |name: &String| {
             lost_consumers
                 .iter()
                 .any(|lost| concealed(lost) == concealed(name))
+        };
+        let site = ConsumerSite {
+            stream: &info,
+            // The restore of a stream can date its consumers anew.
+            trusted_since_ns: (!is_recreated(&saved, &sight_stream(&info, 0))).then_some(i64::MIN),
+        };
+        let has_started_again = |consumer: &ConsumerInfo| {
+            let loss = self.holdings.find_lost_position(consumer, site);
+            loss.is_some_and(|loss| {
+                loss.kind != LostPosition::HasRepeated || is_lost(&consumer.name)
+            })
         };
         Some(Regained {
             continues: !matches!(verdict.relation, Relation::Parted(_)) && verdict.ledger.lost == 0,

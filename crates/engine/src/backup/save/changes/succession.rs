@@ -1,9 +1,12 @@
 //! Completes the baseline of a new backup, and decides whether the backup can continue the chain of the earlier ones.
 
 use super::baseline::{Baseline, Continuity};
+use super::positions::ConsumerSite;
 use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
+use crate::jetstream::Connection;
+use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{
     Mark, Relation, Sighting, is_expiry_skew, is_recreated, relate,
 };
@@ -11,27 +14,45 @@ use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
 use lifeboat_archive::internal::{Expiry, Level, Sequences};
 
 impl Baseline {
-    /// Keeps the earlier consumers that did not respond, and returns those that are gone.
-    pub(super) fn follow_consumers(
+    /// Keeps the earlier consumers that did not respond. Returns those that are gone, or have lost their position.
+    pub(super) async fn follow_consumers(
         &mut self,
+        connection: &Connection,
         earlier: &Self,
         now: &SourceState,
         start: &Sighting,
-    ) -> Vec<String> {
+    ) -> Vec<Damage> {
         let consumers = &now.consumers;
+        let mut damages = Vec::new();
         if now.info.state.last_seq >= earlier.cursor()
             && !consumers.infos.is_empty()
             && !is_recreated(&earlier.brief_sighting(), start)
         {
-            self.holdings
-                .keep_lost_positions(&earlier.holdings, &consumers.infos, &now.info.state);
+            let mut infos = consumers.infos.iter();
+            let has_newer = infos.any(|info| earlier.holdings.find_later_creation(info).is_some());
+            let site = ConsumerSite {
+                stream: &now.info,
+                trusted_since_ns: if has_newer {
+                    connection.trusted_since(&now.info).await
+                } else {
+                    None
+                },
+            };
+            damages = self
+                .holdings
+                .follow_positions(&earlier.holdings, &consumers.infos, site);
         }
         let (silent, _) = earlier
             .holdings
             .split_consumers(consumers.unresponsive.iter());
         self.holdings.add_consumers(silent);
         let names = consumers.infos.iter().map(|consumer| &consumer.name);
-        earlier.lacking_consumers(now.info.name(), names.chain(&consumers.unresponsive))
+        let gone = earlier.lacking_consumers(now.info.name(), names.chain(&consumers.unresponsive));
+        damages.extend(
+            gone.into_iter()
+                .map(|consumer| Damage::ConsumerDeleted { consumer }),
+        );
+        damages
     }
 
     /// Adds the messages of a backup. `retained` are those that an incremental backup has left out.

@@ -1,13 +1,13 @@
-//! What a point records of the consumers of a queue.
+//! What a backup records of a consumer.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::jetstream::{ConsumerInfo, receives_all};
+use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::Consumer;
 use lifeboat_archive::internal::model::{SequencePair, parse_time_ns};
 
-/// What a backup records of a consumer.
+/// A consumer, from a server or an archive.
 #[derive(Clone, Copy)]
 pub(super) struct ConsumerSummary<'a> {
     pub(super) name: &'a String,
@@ -34,7 +34,7 @@ impl<'a> From<&'a Consumer> for ConsumerSummary<'a> {
         Self {
             name: &saved.name,
             config: &saved.config,
-            // Message archives lack it, and block archives have another one after a restart.
+            // Message archives lack it, and block archives have another one after a restart. The manifest has the right one.
             created: None,
             delivered: saved.state.delivered,
             ack_floor: saved.state.ack_floor,
@@ -42,23 +42,22 @@ impl<'a> From<&'a Consumer> for ConsumerSummary<'a> {
     }
 }
 
-/// A consumer that receives every job of a queue.
+/// How far a consumer has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Worker {
-    /// It identifies the consumer, also among those of the same name.
-    pub(super) created_ns: i64,
+    /// It identifies the consumer, also among those of the same name. Manifests before version 5 lack it.
+    pub(super) created_ns: Option<i64>,
     /// The last sequence that it has received.
     pub(super) sequence: u64,
     pub(super) deliveries: u64,
 }
 
 impl Worker {
-    pub(super) fn of(consumer: ConsumerSummary<'_>) -> Option<Self> {
-        let created = consumer.created.filter(|_| receives_all(consumer.config));
-        Some(Self {
-            created_ns: parse_time_ns(created?)?,
-            sequence: consumer.delivered.stream,
-            deliveries: consumer.delivered.consumer,
-        })
+    pub(super) fn new(created: Option<&str>, delivered: SequencePair) -> Self {
+        Self {
+            created_ns: created.and_then(parse_time_ns),
+            sequence: delivered.stream,
+            deliveries: delivered.consumer,
+        }
     }
 }

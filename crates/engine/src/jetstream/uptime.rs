@@ -1,0 +1,46 @@
+//! Finds out whether a new creation time shows that a consumer was created again.
+//!
+//! After a restart, an update and another restart, a server outside a cluster dates a consumer at the first of these restarts
+//! (measured on 2.10.26; 2.15.1 keeps the time). So only a time after the server's last start is evidence.
+
+use serde_json::{Value, json};
+
+use super::account_loading::ACCOUNT_CONNECTIONS;
+use super::connection::Connection;
+use super::gather::Broadcast;
+use super::stream::StreamInfo;
+use super::tenure::DATES_RESTORES_SINCE;
+use lifeboat_archive::internal::model::parse_time_ns;
+
+/// The value of `state` that selects open and closed connections.
+const ALL_CONNECTIONS: u8 = 2;
+
+impl StreamInfo {
+    /// A server outside a cluster can report itself as the leader, but names no cluster.
+    pub(crate) fn may_move_creation_times(&self) -> bool {
+        let cluster = self.cluster.as_ref().and_then(|group| group.name.as_ref());
+        cluster.is_none_or(String::is_empty) && self.reported_version() < Some(DATES_RESTORES_SINCE)
+    }
+}
+
+impl Connection {
+    /// Returns the time after which the creation times of a stream's consumers are true, if that is known. A server lists only the
+    /// connections since its start, and the client that has created a consumer is among them.
+    pub(crate) async fn trusted_since(&self, stream: &StreamInfo) -> Option<i64> {
+        if !stream.may_move_creation_times() {
+            return Some(i64::MIN);
+        } else if !self.is_direct() {
+            return None;
+        }
+        let server = self.client().server_info().server_id;
+        let body = json!({ "state": ALL_CONNECTIONS, "limit": 1 });
+        let oldest = |payload: &[u8]| {
+            let response: Value = serde_json::from_slice(payload).ok()?;
+            let start = response["data"]["connections"][0]["start"].as_str();
+            (response["server"]["id"] == server).then(|| parse_time_ns(start?))
+        };
+        let broadcast = Broadcast::new(ACCOUNT_CONNECTIONS, &body, self.request_timeout());
+        let starts = self.gather(broadcast, oldest, |starts| !starts.is_empty());
+        starts.await.ok()?.pop()?
+    }
+}
