@@ -64,7 +64,9 @@ async def measure(path: Path, listens: bool) -> Cost:
         await shop.create("ORDERS")
         await shop.publish("ORDERS", 10)
         writer = await Writer(servers).start("--context ops")
-        processes = (servers.processes["n1"].child.pid, writer.process.pid)
+        node = servers.processes["n1"].child
+        assert node
+        processes = (node.pid, writer.process.pid)
         before = [cpu_seconds(process) for process in processes]
         seconds = await send_requests(shop)
         server, backup = (cpu_seconds(p) - b for p, b in zip(processes, before))
