@@ -648,6 +648,12 @@ cases! {
     requests_of_an_old_cluster_name_their_time_and_user,
     directories_show_the_same_accidents,
     announced_purge_is_a_loss_that_counts_would_hide,
+    interest_stream_loses_the_backlog_of_a_recreated_consumer,
+    #[ignore = "slow"]
+    retries_on_an_old_server_hide_no_recorded_purge,
+    accept_also_records_what_only_directories_doubt,
+    recorded_reset_stays_after_its_consumer_has_caught_up,
+    purge_of_a_busy_bucket_is_no_compaction,
     messages_that_leave_before_their_consumer_are_lost,
     #[ignore = "slow"]
     restarts_and_restores_recreate_no_consumer,

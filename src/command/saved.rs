@@ -63,6 +63,12 @@ impl Sources {
         })
     }
 
+    /// Returns the directories alone, if there are repositories too.
+    pub(super) fn only_directories(&self) -> Option<Self> {
+        Self::new(&self.directories, &[], self.no_progress)
+            .filter(|_| !self.repositories.is_empty())
+    }
+
     pub(super) fn with_identities(self, identities: Identities) -> Self {
         Self { identities, ..self }
     }

@@ -1,6 +1,6 @@
 //! Formats what has happened to the streams of a repository: its open incidents, and the requests that its points list.
 
-use lifeboat_archive::internal::model::accident::{Accident, Request, order};
+use lifeboat_archive::internal::model::accident::{Accident, Operation, Request, order};
 use lifeboat_repository::internal::{Identities, Incident, Point};
 use serde_json::{Value, json};
 
@@ -48,7 +48,8 @@ impl Events {
         events
     }
 
-    /// Returns a line for each, in the order of time. A request that an incident names gets no second line.
+    /// Returns a line for each, in the order of time. A request that an incident names gets no second line, and a harmless update
+    /// none at all: services send one at each start.
     pub(crate) fn lines(&self) -> Vec<String> {
         let is_told = |request: &&Request| {
             let mut accidents = self.accidents.iter();
@@ -57,7 +58,9 @@ impl Events {
         let requests: Vec<_> = self
             .requests
             .iter()
-            .filter(|request| !is_told(request))
+            .filter(|request| {
+                !is_told(request) && request.operation != Operation::Update { lowered: None }
+            })
             .collect();
         let hidden = requests.len().saturating_sub(MAX_REQUESTS);
         let requests = requests[hidden..]

@@ -123,7 +123,7 @@ impl Incident {
     }
 
     /// Returns a damage for its messages, and one for each consumer. The other fields stand in for those that were not recorded.
-    fn open_damages(&self) -> impl Iterator<Item = Damage> {
+    pub(crate) fn open_damages(&self) -> impl Iterator<Item = Damage> {
         let recorded = |consumer: Option<&str>| {
             let mut damages = self.damages.iter();
             damages

@@ -1,5 +1,6 @@
 //! Records that losses were intended, in each place that has backups.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use glob::Pattern;
@@ -23,7 +24,7 @@ pub(crate) struct Recorder<'a> {
     /// The name of each stream or consumer, with what it lacks.
     pub(super) accepted: Vec<(String, String)>,
     /// The findings that no backup dates, so that no record can limit them.
-    pub(super) refused: Vec<String>,
+    pub(super) refused: BTreeSet<String>,
 }
 
 pub(crate) struct AuditedAccount<'a> {
@@ -42,7 +43,7 @@ impl<'a> Recorder<'a> {
                 .collect(),
             unused: patterns.iter().collect(),
             accepted: Vec::new(),
-            refused: Vec::new(),
+            refused: BTreeSet::new(),
         }
     }
 

@@ -43,10 +43,12 @@ pub struct Announcement {
 /// Why a connection does not listen.
 #[derive(Debug, thiserror::Error)]
 pub enum Deafness {
-    #[error(
-        "the user needs the permissions to subscribe to {AUDIT}, and to publish to {SERVER_PING}"
-    )]
+    #[error("the user needs the permission to subscribe to {AUDIT}")]
     Denied,
+    #[error(
+        "the user needs the permissions to publish to {SERVER_PING}, and to subscribe to {AUDIT}"
+    )]
+    PingDenied,
     #[error("the account has leaf connections, which a large announcement would close")]
     Leaves,
     #[error("the connected server does not store the streams; connect to one that does")]
@@ -58,7 +60,7 @@ pub enum Deafness {
 impl From<RequestError> for Deafness {
     fn from(error: RequestError) -> Self {
         if let RequestError::PublishDenied(_) = error {
-            Self::Denied
+            Self::PingDenied
         } else {
             Self::Failed(error)
         }

@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::MutexGuard;
 
 use super::listener::Listener;
-use super::request_log::RequestLog;
+use super::request_log::{RequestLog, is_routine};
 use super::state::State;
 use crate::error::Result;
 use crate::keys::Recipients;
 use crate::point::Point;
 use crate::requests::StoredRequests;
 use lifeboat_archive::internal::model::accident::{Operation, Request};
-use lifeboat_archive::internal::model::continuity::StreamKind;
 use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity};
 
 /// The streams before a round, and the requests since.
@@ -46,14 +45,13 @@ impl<'a> Blame<'a> {
             let Some(earlier) = self.earlier.get(stream) else {
                 continue;
             };
-            if change.continuity == Continuity::Replaced
-                || StreamKind::of(stream) != StreamKind::Plain
-            {
+            if change.continuity == Continuity::Replaced {
                 continue;
             }
             let requests = self.log.since(stream, earlier);
             let purges = requests.iter().filter(|request| {
                 matches!(request.operation, Operation::Purge { .. })
+                    && !is_routine(request, earlier.limits())
                     && is_before(request, &change.baseline)
             });
             let purged = purges

@@ -89,8 +89,9 @@ impl RecoverySearch<'_> {
             return Ok(false);
         };
 
+        let damages: Vec<_> = incident.open_damages().collect();
         let regained = before
-            .find_regained(self.connection, &incident.stream, &incident.lost_consumers)
+            .find_regained(self.connection, &incident.stream, &damages)
             .await;
         if !incident.has_lost_messages() {
             return Ok(regained.consumers);

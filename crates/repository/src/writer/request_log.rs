@@ -30,7 +30,7 @@ struct WatchedStream {
 
 struct Entry {
     request: Request,
-    /// Whether a point lists it. It stays until its stream has been read, because it can explain the next incident.
+    /// Whether a point lists it, or none needs to. It stays until its stream has been read, because it can explain the next incident.
     is_listed: bool,
 }
 
@@ -44,9 +44,16 @@ fn harm_of(request: &Request) -> u64 {
     }
 }
 
-/// Clients of buckets purge single keys and objects all the time.
-fn is_routine(request: &Request) -> bool {
-    request.removed_messages() > 0 && StreamKind::of(&request.stream) != StreamKind::Plain
+/// Clients purge single keys and objects all the time. More messages than the history of one key are no such purge.
+pub(super) fn is_routine(request: &Request, limits: Option<&Retention>) -> bool {
+    let most = match StreamKind::of(&request.stream) {
+        StreamKind::Plain => 0,
+        StreamKind::KeyValue => limits
+            .and_then(|limits| limits.per_subject)
+            .unwrap_or(u64::MAX),
+        StreamKind::ObjectStore | StreamKind::Mqtt => u64::MAX,
+    };
+    (1..=most).contains(&request.removed_messages())
 }
 
 impl RequestLog {
@@ -76,8 +83,8 @@ impl RequestLog {
         }
         let is_full = stream.entries.len() >= MAX_OF_STREAM || self.length >= MAX_OF_ALL;
         stream.entries.push(Entry {
+            is_listed: is_routine(&request, stream.limits.as_ref()),
             request,
-            is_listed: false,
         });
         if is_full {
             stream.drop_least_harmful();
@@ -89,7 +96,7 @@ impl RequestLog {
     /// Returns the requests that the next point lists, in the order of time.
     pub(super) fn unlisted(&self) -> Vec<Request> {
         let entries = self.streams.values().flat_map(|stream| &stream.entries);
-        let unlisted = entries.filter(|entry| !entry.is_listed && !is_routine(&entry.request));
+        let unlisted = entries.filter(|entry| !entry.is_listed);
         let mut requests: Vec<_> = unlisted.map(|entry| entry.request.clone()).collect();
         requests.sort_by_key(|request| request.time_ns);
         requests
@@ -121,7 +128,7 @@ impl RequestLog {
             stream.limits = baseline.limits().cloned();
             stream.consumers = baseline.consumers().iter().cloned().collect();
             stream.entries.retain_mut(|Entry { request, is_listed }| {
-                *is_listed |= listed.contains(&request.time_ns) || is_routine(request);
+                *is_listed |= listed.contains(&request.time_ns);
                 let can_explain = Some(request.time_ns) > baseline.read_at_ns()
                     && harm_of(request) > 0
                     && !blamed.contains(&request.time_ns);
@@ -143,7 +150,8 @@ impl WatchedStream {
 
     /// Adds a deletion to the last one of the same client. Purges are only added up once they are many.
     fn merge(&mut self, request: &Request) -> bool {
-        let are_many = self.entries.len() >= MAX_OF_STREAM / 2 && !is_routine(request);
+        let are_many =
+            self.entries.len() >= MAX_OF_STREAM / 2 && !is_routine(request, self.limits.as_ref());
         let last = self
             .entries
             .iter_mut()

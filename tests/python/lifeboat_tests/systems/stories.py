@@ -189,6 +189,115 @@ async def announced_purge_is_a_loss_that_counts_would_hide(path: Path) -> None:
         await servers.expect(0, f"triage {LOGINS} --repo repo")
 
 
+async def interest_stream_loses_the_backlog_of_a_recreated_consumer(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("EVENTS", retention="interest")
+        await add_worker(shop, "EVENTS", "mail")
+        await add_worker(shop, "EVENTS", "crm", filter_subject="EVENTS.x")
+        await shop.publish("EVENTS", 30)
+        await consume(shop, "EVENTS", 30, "crm")
+        await consume(shop, "EVENTS", 10, "mail")
+        writer = await Writer(servers).start()
+        await shop.api("CONSUMER.DELETE.EVENTS.mail")
+        await add_worker(shop, "EVENTS", "mail")
+        await writer.wait_for("[incident]")
+        await shop.publish("EVENTS", 50)
+        for name in ("mail", "crm"):
+            await consume(shop, "EVENTS", 50, name)
+        await writer.stop()
+
+        [line] = without_times(await story(servers, "--repo repo"))
+        assert f"20 messages when its consumer mail was deleted WHEN {BY_SHOP}" in line
+
+
+async def retries_on_an_old_server_hide_no_recorded_purge(path: Path) -> None:
+    async with Servers(path, accounts=("shop",), version=OLD_VERSION) as servers:
+        await servers.start()
+        shop, point = await servers.login("shop"), f"backup system --repo repo {LOGINS}"
+        await shop.create("JOBS", retention="workqueue")
+        await add_worker(shop, "JOBS")
+        await shop.publish("JOBS", 10)
+        await servers.expect(0, point)
+        await shop.api("STREAM.PURGE.JOBS")
+        await servers.expect(10, point)
+        await shop.publish("JOBS", 5)
+        for _ in range(20):
+            pull = "$JS.API.CONSUMER.MSG.NEXT.JOBS.worker"
+            await (await shop.client.request(pull, b"1", 10, old_style=True)).nak()
+        await consume(shop, "JOBS", 5)
+        await servers.expect(0, point)
+
+        assert without_times(await story(servers, "--repo repo")) == [
+            "shop/JOBS lost 10 messages WHEN, as if purged."
+        ]
+
+
+async def accept_also_records_what_only_directories_doubt(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, point = await servers.login("shop"), f"backup system --repo repo {LOGINS}"
+        await shop.create("JOBS", retention="workqueue")
+        await add_worker(shop, "JOBS")
+        await shop.publish("JOBS", 10)
+        await servers.expect(0, f"backup system b/1 {LOGINS}")
+        await consume(shop, "JOBS", 10)
+        await shop.publish("JOBS", 5)
+        await servers.expect(0, point)
+        await shop.api("STREAM.PURGE.JOBS")
+        await servers.expect(10, point)
+        source = "--repo repo --at last-good --if-exists replace --keep-newer"
+        await servers.expect(0, f"restore stream JOBS {source} --context shop")
+        await servers.expect(0, point)
+        await servers.expect(0, f"triage {LOGINS} --backups b --repo repo")
+        await servers.expect(11, f"triage {LOGINS} --backups b")
+
+        await servers.expect(0, f"accept shop/JOBS {LOGINS} --backups b --repo repo")
+        await servers.expect(0, f"triage {LOGINS} --backups b")
+
+
+async def recorded_reset_stays_after_its_consumer_has_caught_up(path: Path) -> None:
+    async with Servers(path, accounts=("shop",), version="2.15.1") as servers:
+        await servers.start()
+        shop, point = await servers.login("shop"), f"backup system --repo repo {LOGINS}"
+        await fill(shop)
+        await servers.expect(0, point)
+        assert await shop.api("CONSUMER.RESET.BILLS.worker", {"seq": 1})
+        await servers.expect(10, point)
+        await consume(shop, "BILLS", 20)
+        await servers.expect(0, point)
+
+        [line] = await story(servers, "--repo repo")
+        assert line.startswith("The consumer shop/BILLS/worker was set back"), line
+        await servers.expect(0, f"accept shop/BILLS/worker {LOGINS} --repo repo")
+        await servers.expect(0, f"triage {LOGINS} --repo repo")
+
+
+async def purge_of_a_busy_bucket_is_no_compaction(path: Path) -> None:
+    recipient, _ = os.environ["AGE_KEYS"].split()
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop = await servers.login("shop")
+        bucket = await shop.client.jetstream().create_key_value(bucket="c", history=2)
+
+        async def write_keys() -> None:
+            for key in "abcabc":
+                await bucket.put(key, b"value")
+
+        await write_keys()
+        writer = await Writer(servers).start(f"--context shop --recipient {recipient}")
+        await bucket.delete("a")
+        await bucket.purge_deletes(olderthan=0)
+        await write_keys()
+        await writer.wait_for("point 2 ")
+        await servers.expect(0, "audit --context shop --repo repo")
+
+        await shop.api("STREAM.PURGE.KV_c")
+        await write_keys()
+        await writer.wait_for("KV_c lost")
+
+
 async def forge_purge(shop: Plain, stream: str) -> None:
     announcement = {
         "id": "forged",

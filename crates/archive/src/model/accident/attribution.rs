@@ -1,5 +1,6 @@
 //! Finds the requests that have caused an accident. A request only adds facts: without one, the accident stays as it is.
 
+use super::damage::Damage;
 use super::request::{Operation, Request};
 use super::{Accident, Figure};
 use crate::model::continuity::StreamKind;
@@ -64,17 +65,31 @@ fn attribute_removal(accident: Accident, requests: &[Request]) -> Vec<Accident> 
     let edit = find_last(requests, |operation| {
         matches!(operation, Operation::Update { lowered: Some(_) })
     });
+    let cause = edit.or_else(|| find_dropped_backlog(&accident, requests));
     accidents.push(Accident {
         figure,
-        ..edit.unwrap_or(accident)
+        ..cause.unwrap_or(accident)
     });
     accidents
+}
+
+/// Jobs are doubtful if a consumer that was deleted since can have finished them.
+fn find_dropped_backlog(accident: &Accident, requests: &[Request]) -> Option<Accident> {
+    let deletion = find_last(requests, |operation| {
+        matches!(operation, Operation::DeleteConsumer { .. })
+    })?;
+    let consumer = deletion.damage.consumer()?.to_owned();
+    (accident.is_doubtful && accident.damage == Damage::MessagesGone).then_some(Accident {
+        damage: Damage::BacklogDropped { consumer },
+        is_doubtful: true,
+        ..deletion
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::accident::{Client, Damage, LoweredLimit, Period, tell};
+    use crate::model::accident::{Client, LoweredLimit, Period, tell};
 
     const SECOND: i64 = 1_000_000_000;
 

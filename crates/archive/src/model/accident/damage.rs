@@ -34,6 +34,10 @@ pub enum Damage {
     Unread {
         consumer: String,
     },
+    /// An interest stream has dropped the messages that only this deleted consumer needed.
+    BacklogDropped {
+        consumer: String,
+    },
     ConsumerDeleted {
         consumer: String,
     },
@@ -75,7 +79,7 @@ impl Damage {
 
     /// Returns the consumer that it concerns.
     pub fn consumer(&self) -> Option<&str> {
-        if let Self::Unread { consumer } = self {
+        if let Self::Unread { consumer } | Self::BacklogDropped { consumer } = self {
             Some(consumer)
         } else {
             self.lost_consumer()
@@ -96,6 +100,7 @@ impl Damage {
 
     pub fn rename_consumer(&mut self, rename: impl FnOnce(&str) -> String) {
         if let Self::Unread { consumer }
+        | Self::BacklogDropped { consumer }
         | Self::ConsumerDeleted { consumer }
         | Self::ConsumerRecreated { consumer }
         | Self::ConsumerSetBack { consumer } = self

@@ -105,7 +105,10 @@ impl Group {
 
     fn admits(&self, accident: &Accident) -> bool {
         let total = &self.total;
-        let is_alike = if let Damage::LimitLowered(_) | Damage::Unread { .. } = accident.damage {
+        let is_alike = if let Damage::LimitLowered(_)
+        | Damage::Unread { .. }
+        | Damage::BacklogDropped { .. } = accident.damage
+        {
             total.damage == accident.damage
         } else {
             discriminant(&total.damage) == discriminant(&accident.damage)
@@ -188,6 +191,9 @@ impl Group {
             }
             Damage::Unread { consumer } => {
                 format!("lost {amount} {when}, before {its} consumer {consumer} had received them")
+            }
+            Damage::BacklogDropped { consumer } => {
+                format!("lost {amount} when {its} consumer {consumer} was deleted {when}")
             }
             Damage::ConsumerRecreated { .. } => format!("{was} deleted {when}, and created again"),
             Damage::ConsumerSetBack { .. } => format!("{was} set back {when}"),

@@ -46,7 +46,10 @@ impl Span<'_> {
             ledger.add_doubt(Doubt::ResetConsumer, shortfall.jobs);
             rest -= shortfall.jobs;
         } else if let Some(doubt) = self.find_replacement().filter(|_| ledger.lost == 0) {
-            let missed = self.count_missed_by_all(removed, doubt);
+            let mut missed = self.count_missed_by_all(removed, doubt);
+            if doubt == Doubt::ReplacedInterest {
+                missed = missed.max(self.count_dropped_backlog(removed));
+            }
             ledger.add_doubt(doubt, missed);
             rest -= missed;
         }
@@ -104,6 +107,30 @@ impl Span<'_> {
         named
             .any(|before| self.follow(before).is_none())
             .then_some(doubt)
+    }
+
+    /// An interest stream drops what only a deleted consumer still needs, whatever the others have received.
+    fn count_dropped_backlog(&self, removed: &Sequences) -> u64 {
+        let replaced = self
+            .earlier
+            .workers
+            .iter()
+            .flatten()
+            .filter(|before| self.follow(before).is_none());
+        let backlogs = replaced.filter_map(|before| {
+            let successor = self
+                .later
+                .workers
+                .as_ref()?
+                .iter()
+                .find(|now| now.id == before.id);
+            let deliveries = successor.map_or(Some(0), |now| now.deliveries)?;
+            let is_unfiltered =
+                before.covers_stream || successor.is_some_and(|now| now.covers_stream);
+            (is_unfiltered && before.sequence > 0)
+                .then(|| count_undelivered(removed, before.sequence, deliveries))
+        });
+        backlogs.max().unwrap_or(0)
     }
 
     fn count_missed_by_all(&self, removed: &Sequences, replacement: Doubt) -> u64 {

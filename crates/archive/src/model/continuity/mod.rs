@@ -40,4 +40,5 @@ pub use rules::{Rules, StreamKind};
 pub use sighting::{
     Answers, CopyPosition, Counts, EarlierLimits, End, KeyChanges, Mark, Sighting, Worker,
 };
+pub use unread::count_surplus_deliveries;
 pub use verdict::{Certainty, Deliveries, Doubt, Evidence, Ledger, Parting, Relation, Unread};

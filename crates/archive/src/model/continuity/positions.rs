@@ -11,7 +11,7 @@ pub struct SavedPosition {
     pub delivered: u64,
     /// Whether the consumer is known to have been here. An archive can lack the start of an unused consumer.
     pub is_known: bool,
-    /// Whether the consumer of this name was created later.
+    /// Whether the consumer is known to count from zero again, because it was created later or was reset.
     pub is_replaced: bool,
 }
 

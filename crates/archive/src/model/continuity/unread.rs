@@ -4,10 +4,22 @@
 //! 100 deliveries, 200 messages were gone when it got there. Redeliveries only lower that figure.
 
 use super::rules::StreamKind;
-use super::sighting::Worker;
+use super::sighting::{Sighting, Worker};
 use super::span::Span;
 use super::verdict::{Certainty, Deliveries, Unread};
 use crate::Sequences;
+
+/// Counts the most deliveries of a consumer beyond one for each sequence that it has passed. A restore of jobs causes such, and so
+/// do redeliveries. Returns nothing if no consumer shows that.
+pub fn count_surplus_deliveries(earlier: &Sighting, later: &Sighting) -> Option<u64> {
+    let span = Span::new(earlier, later);
+    let surpluses = earlier.workers.iter().flatten().filter_map(|before| {
+        let now = span.follow(before).filter(|now| now.covers_stream)?;
+        let deliveries = now.deliveries?.checked_sub(before.deliveries?)?;
+        Some(deliveries.saturating_sub(now.sequence.checked_sub(before.sequence)?))
+    });
+    surpluses.max()
+}
 
 impl Span<'_> {
     pub(super) fn account_for_deliveries(&self) -> Deliveries {
@@ -141,7 +153,7 @@ impl Span<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::continuity::{Counts, Sighting, explain};
+    use crate::model::continuity::{Counts, explain};
 
     /// The stream keeps 100 messages.
     fn sighting(last: u64, position: u64, deliveries: u64) -> Sighting {

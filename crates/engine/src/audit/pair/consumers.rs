@@ -73,26 +73,27 @@ impl Pair<'_> {
         sighting: &Sighting,
     ) -> Option<PositionLoss> {
         let holdings = self.baseline.holdings();
-        let is_recorded = self
+        let recorded = self
             .recorded_loss()
-            .is_some_and(|loss| loss.names_consumer(&consumer.name));
-        // The restore of a stream can date its consumers anew.
-        let trusted_since_ns = if holdings.find_later_creation(consumer).is_none()
-            || is_recreated(&self.baseline.sighting(), sighting)
-        {
-            None
-        } else if is_recorded {
-            Some(i64::MIN)
-        } else {
-            self.reader.trusted_since(stream).await
+            .filter(|loss| loss.names_consumer(&consumer.name));
+        let mut site = ConsumerSite {
+            stream,
+            trusted_since_ns: None,
+            damages: &[],
         };
-        holdings.find_lost_position(
-            consumer,
-            ConsumerSite {
-                stream,
-                trusted_since_ns,
-            },
-        )
+        // The restore of a stream can date its consumers anew, and brings their counts back.
+        let is_suspect = recorded.is_some() || holdings.find_later_creation(consumer).is_some();
+        if !is_suspect || is_recreated(&self.baseline.sighting(), sighting) {
+            return holdings.find_lost_position(consumer, site);
+        }
+        let accidents = recorded.into_iter().flat_map(|loss| &loss.accidents);
+        let damages: Vec<_> = accidents.map(|accident| accident.damage.clone()).collect();
+        site.damages = &damages;
+        site.trusted_since_ns = match recorded {
+            Some(_) => Some(i64::MIN),
+            None => self.reader.trusted_since(stream).await,
+        };
+        holdings.find_lost_position(consumer, site)
     }
 
     fn position_gone(

@@ -23,8 +23,8 @@ pub(super) enum Standing {
 pub(super) enum RestoreTrace {
     NewCreationTime,
     None,
-    /// Only the deliveries of its consumers can show a restore.
-    OnlyDeliveries,
+    /// Only the deliveries of its consumers can show a restore. They have this surplus since the newest point, if that is known.
+    OnlyDeliveries(Option<u64>),
 }
 
 /// `verdict` relates the stream to the point before the incident.
@@ -46,8 +46,13 @@ pub(super) fn judge_incident(
     match trace {
         _ if has_messages_again => Standing::Restored,
         RestoreTrace::NewCreationTime => Standing::Restored,
-        RestoreTrace::OnlyDeliveries if !lacks_deliveries => Standing::Unknown,
-        RestoreTrace::OnlyDeliveries | RestoreTrace::None => Standing::Open,
+        // The newest point has left the incident open, so only a later restore counts.
+        RestoreTrace::OnlyDeliveries(surplus)
+            if !lacks_deliveries && surplus.is_none_or(|surplus| surplus > restorable / 2) =>
+        {
+            Standing::Unknown
+        }
+        RestoreTrace::OnlyDeliveries(_) | RestoreTrace::None => Standing::Open,
     }
 }
 

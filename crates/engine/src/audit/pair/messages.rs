@@ -14,7 +14,7 @@ use crate::jetstream::StreamInfo;
 use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{
     Deliveries, Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
-    find_other_history, has_expired, is_recreated,
+    count_surplus_deliveries, find_other_history, has_expired, is_recreated,
 };
 use lifeboat_archive::internal::model::count;
 
@@ -131,12 +131,20 @@ impl<'a> Pair<'a> {
             absence.remainder = self.find_remainder(&outcomes, &inquiry.stream);
         }
         if result.absences.is_empty()
+            && !self.content.recorded_losses.is_empty()
             && !self.content.allows_deletions
             && !self.leaves_gaps_to_login()
         {
-            let hides_restores =
-                info.settings().is_queue() && !self.reader.dates_restores(info, &inquiry);
-            add_recorded_loss(&outcomes, hides_restores, result);
+            let trace = if info.settings().is_queue() && !self.reader.dates_restores(info, &inquiry)
+            {
+                RestoreTrace::OnlyDeliveries(count_surplus_deliveries(
+                    &self.sighting(),
+                    &inquiry.stream,
+                ))
+            } else {
+                RestoreTrace::None
+            };
+            add_recorded_loss(&outcomes, trace, result);
         }
         if result.absences.is_empty() {
             let omissions = outcomes.iter().enumerate().flat_map(|(age, outcome)| {
@@ -338,8 +346,8 @@ impl<'a> Pair<'a> {
     }
 }
 
-/// `hides_restores` is whether only deliveries can show a restore of the stream.
-fn add_recorded_loss(outcomes: &[Outcome<'_>], hides_restores: bool, result: &mut Comparison) {
+/// `trace` applies unless the stream has a new creation time.
+fn add_recorded_loss(outcomes: &[Outcome<'_>], trace: RestoreTrace, result: &mut Comparison) {
     for outcome in outcomes {
         let Some(recorded) = outcome.pair.recorded_loss() else {
             continue;
@@ -349,10 +357,8 @@ fn add_recorded_loss(outcomes: &[Outcome<'_>], hides_restores: bool, result: &mu
         };
         let trace = if outcome.is_recreated {
             RestoreTrace::NewCreationTime
-        } else if hides_restores {
-            RestoreTrace::OnlyDeliveries
         } else {
-            RestoreTrace::None
+            trace
         };
         match judge_incident(messages, &outcome.verdict, trace) {
             Standing::Restored => {}

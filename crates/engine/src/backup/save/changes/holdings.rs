@@ -118,12 +118,7 @@ impl Holdings {
                 .and_then(parse_time_ns),
             progress: lasting
                 .iter()
-                .map(|consumer| {
-                    (
-                        consumer.name.clone(),
-                        Worker::new(consumer.created, consumer.delivered),
-                    )
-                })
+                .map(|consumer| (consumer.name.clone(), Worker::of(*consumer)))
                 .collect(),
             first_worker: None,
             limits: digest_of_limits(config),
@@ -170,8 +165,7 @@ impl Holdings {
         for (name, (delivered, floor)) in BTreeMap::from_iter(archived.chain(saved)) {
             self.consumers.push(name.clone());
             self.positions.extend(position_of(name, delivered, floor));
-            self.progress
-                .insert(name.clone(), Worker::new(None, delivered));
+            self.progress.insert(name.clone(), Worker::at(delivered));
         }
     }
 
@@ -204,6 +198,7 @@ impl Holdings {
             created_ns: worker.created_ns,
             sequence: worker.sequence,
             deliveries: Some(worker.deliveries),
+            covers_stream: worker.is_unfiltered,
             ..Default::default()
         };
         let named = self.consumers.iter().map(|name| {

@@ -54,12 +54,9 @@ impl Loss {
 
     pub(crate) fn add_removals(&mut self, earlier: &Sighting, later: &Sighting, ledger: &Ledger) {
         self.messages = ledger.lost + ledger.count(Doubt::EditOrPurge);
-        // A consumer that is gone is a loss already.
-        if self.consumers().next().is_none() {
-            self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)
-                + ledger.count(Doubt::RecreatedQueue)
-                + ledger.count(Doubt::ResetConsumer);
-        }
+        self.doubtful_messages = ledger.count(Doubt::ReplacedInterest)
+            + ledger.count(Doubt::RecreatedQueue)
+            + ledger.count(Doubt::ResetConsumer);
         if self.messages > 0 || self.doubtful_messages > 0 {
             self.damages
                 .push(Damage::of_removal(earlier, later, ledger));

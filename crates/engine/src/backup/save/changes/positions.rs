@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::holdings::Holdings;
-use crate::continuity::{counts_of, sight_consumer};
+use crate::continuity::{concealed, counts_of, sight_consumer};
 use crate::jetstream::{ConsumerInfo, StreamInfo, is_lasting};
 use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{
@@ -17,6 +17,8 @@ pub(crate) struct ConsumerSite<'a> {
     pub(crate) stream: &'a StreamInfo,
     /// See [`Connection::trusted_since`](crate::jetstream::Connection::trusted_since). Not set if none is.
     pub(crate) trusted_since_ns: Option<i64>,
+    /// What an open incident has recorded since the backup.
+    pub(crate) damages: &'a [Damage],
 }
 
 pub(crate) struct PositionLoss {
@@ -46,6 +48,9 @@ impl Holdings {
         let (acks, floor, delivered) = position.unwrap_or_default();
         let created_ns = self.find_later_creation(now);
         let times = created_ns.zip(site.trusted_since_ns);
+        let was_set_back = site.damages.iter().any(|damage| {
+            matches!(damage, Damage::ConsumerSetBack { consumer } if concealed(consumer) == concealed(&now.name))
+        });
         let saved = SavedPosition {
             ack_floor: SequencePair {
                 consumer: acks,
@@ -53,7 +58,8 @@ impl Holdings {
             },
             delivered,
             is_known: position.is_some() || created_ns.is_some(),
-            is_replaced: times.is_some_and(|(created_ns, trusted_ns)| trusted_ns < created_ns),
+            is_replaced: was_set_back
+                || times.is_some_and(|(created_ns, trusted_ns)| trusted_ns < created_ns),
         };
         let kind = find_lost_position(saved, current, &counts_of(&site.stream.state))?;
         let consumer = now.name.clone();

@@ -4,6 +4,7 @@ use super::baseline::Baseline;
 use super::positions::ConsumerSite;
 use crate::continuity::{ask_about_history, concealed, sight_stream};
 use crate::jetstream::{Connection, ConsumerInfo};
+use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{LostPosition, Relation, is_recreated};
 
 /// What a stream is known to have again of an earlier backup.
@@ -28,9 +29,9 @@ impl Baseline {
         &self,
         connection: &Connection,
         stream: &str,
-        lost_consumers: &[String],
+        damages: &[Damage],
     ) -> Regained {
-        let regained = Box::pin(self.ask_server(connection, stream, lost_consumers)).await;
+        let regained = Box::pin(self.ask_server(connection, stream, damages)).await;
         regained.unwrap_or_default()
     }
 
@@ -38,7 +39,7 @@ impl Baseline {
         &self,
         connection: &Connection,
         stream: &str,
-        lost_consumers: &[String],
+        damages: &[Damage],
     ) -> Option<Regained> {
         let info = connection.leader_info(stream).await.ok()?;
         let consumers = connection.list_consumers(stream).await.ok()?;
@@ -50,14 +51,17 @@ impl Baseline {
         let names = consumers.infos.iter().map(|consumer| &consumer.name);
         // The user can have accepted the loss of other consumers.
         let is_lost = |name: &String| {
-            lost_consumers
+            damages
                 .iter()
+                .filter_map(Damage::lost_consumer)
                 .any(|lost| concealed(lost) == concealed(name))
         };
+        // The restore of a stream can date its consumers anew, and brings their counts back.
+        let is_same_stream = !is_recreated(&saved, &sight_stream(&info, 0));
         let site = ConsumerSite {
             stream: &info,
-            // The restore of a stream can date its consumers anew.
-            trusted_since_ns: (!is_recreated(&saved, &sight_stream(&info, 0))).then_some(i64::MIN),
+            trusted_since_ns: is_same_stream.then_some(i64::MIN),
+            damages: if is_same_stream { damages } else { &[] },
         };
         let has_started_again = |consumer: &ConsumerInfo| {
             let loss = self.holdings.find_lost_position(consumer, site);

@@ -32,6 +32,7 @@ impl Baseline {
             let has_newer = infos.any(|info| earlier.holdings.find_later_creation(info).is_some());
             let site = ConsumerSite {
                 stream: &now.info,
+                damages: &[],
                 trusted_since_ns: if has_newer {
                     connection.trusted_since(&now.info).await
                 } else {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::{SequencePair, parse_time_ns};
+use lifeboat_archive::internal::model::{SequencePair, filter_subjects, parse_time_ns};
 
 /// A consumer, from a server or an archive.
 #[derive(Clone, Copy)]
@@ -50,14 +50,26 @@ pub(super) struct Worker {
     /// The last sequence that it has received.
     pub(super) sequence: u64,
     pub(super) deliveries: u64,
+    /// Whether it is known to have no filter.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_unfiltered: bool,
 }
 
 impl Worker {
-    pub(super) fn new(created: Option<&str>, delivered: SequencePair) -> Self {
+    pub(super) fn of(consumer: ConsumerSummary<'_>) -> Self {
         Self {
-            created_ns: created.and_then(parse_time_ns),
+            created_ns: consumer.created.and_then(parse_time_ns),
+            is_unfiltered: filter_subjects(consumer.config).all(|filter| filter == ">"),
+            ..Self::at(consumer.delivered)
+        }
+    }
+
+    pub(super) fn at(delivered: SequencePair) -> Self {
+        Self {
+            created_ns: None,
             sequence: delivered.stream,
             deliveries: delivered.consumer,
+            is_unfiltered: false,
         }
     }
 }
