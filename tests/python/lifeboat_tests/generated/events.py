@@ -124,7 +124,19 @@ class Events:
 
     def publish(self) -> None:
         account = self.rng.choice([OWN, OWN, OWN, OTHER])
-        self._publish(account, self._choose(account, "COPY")[1])
+        name = self._choose(account, "COPY")[1]
+        if (account, name) == (OWN, "RING"):
+            self._publish_to_ring()
+        else:
+            self._publish(account, name)
+
+    def _publish_to_ring(self) -> None:
+        """A message that the limit removes from the backlog of a consumer is lost."""
+        backlogs = self.system.read(OWN)["RING"].backlogs.values()
+        earlier = set(self.published)
+        self._publish(OWN, "RING")
+        new, kept = self.published - earlier, self.system.read(OWN)["RING"].payloads
+        self.has_disaster |= any((backlog | new) - kept for backlog in backlogs)
 
     def consume(self) -> None:
         client, name = self._choose(OWN, "COPY")
