@@ -6,6 +6,7 @@ use super::dismissal::is_account_dismissed;
 use super::facts::Facts;
 use super::system_backups::SystemBackups;
 use super::text::names;
+use super::unchecked::Unchecked;
 use crate::survey::Survey;
 
 impl SystemBackups {
@@ -26,9 +27,11 @@ impl SystemBackups {
             (survey.accounts.iter()).filter(|(id, name)| is_selected(id, name) && !is_saved(id));
         let unsaved = names(unsaved.map(|(_, name)| name.as_str()), "");
         if !unsaved.is_empty() {
-            facts.skip_check(format!(
+            let what = format!(
                 "what these accounts have lost, because no backup of theirs was found: {unsaved}"
-            ));
+            );
+            // A brief report has only the first lines.
+            facts.unchecked.insert(0, Unchecked::skipped(what));
         }
     }
 
