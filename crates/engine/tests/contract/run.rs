@@ -127,7 +127,7 @@ impl Workload<'_> {
 
     /// A point is right to report the messages that the workload has deleted or purged, and the jobs that a full queue has dropped.
     fn add_alarm(&self, of: &str, alarm: &str, violations: &mut Violations) {
-        let is_true = |name| alarm.starts_with(&format!("stream {name} has lost "));
+        let is_true = |name| alarm.starts_with(&format!("{name} lost "));
         let streams = self.model.case.streams.iter().enumerate();
         let limited: Vec<_> = streams
             .filter(|(_, settings)| {
@@ -135,8 +135,8 @@ impl Workload<'_> {
             })
             .map(|(stream, _)| self.model.name(stream))
             .collect();
-        let is_eviction = alarm.contains("a full queue") && limited.iter().any(is_true);
-        if !(self.reduced.iter().any(is_true) || is_eviction) || alarm.contains("lost consumer") {
+        let is_eviction = alarm.contains("had received them") && limited.iter().any(is_true);
+        if !(self.reduced.iter().any(is_true) || is_eviction) || alarm.contains("The consumer") {
             violations.add(Rule::FalseAlarm, format!("{of}: {alarm}"));
         }
     }
