@@ -527,6 +527,10 @@ cases! {
     #[ignore = "slow"]
     objects_return_whole_and_leave_no_chunks,
     object_without_room_is_refused_as_a_whole,
+    objects_of_other_clients_return_whole,
+    key_keeps_its_remaining_time_and_a_rejected_one_is_not_counted,
+    #[ignore = "slow"]
+    schedule_that_has_fired_is_not_published_again,
 }
 
 cases! {

@@ -8,6 +8,8 @@ use super::message::Message;
 use crate::model::Retention;
 use crate::model::effects::exact_header;
 
+/// The header with the time to live of one message (ADR-43).
+pub const TTL_HEADER: &str = "Nats-TTL";
 /// The value of the header for a message that does not expire.
 const NEVER: &str = "never";
 
@@ -38,6 +40,22 @@ impl Expiry {
         ttl_of(message).is_some()
     }
 
+    /// Returns what is left of a message's own time to live, rounded up. Returns `None` if it has none, or has expired.
+    pub fn remaining_seconds(&self, message: &Message<'_>, now_ns: i64) -> Option<u64> {
+        let lifetime_ns = ttl_of(message)
+            .filter(|_| self.has_message_ttls)
+            .and_then(ttl_ns)?;
+        let remaining_ns = message
+            .time_ns
+            .saturating_add(lifetime_ns)
+            .saturating_sub(now_ns)
+            .min(lifetime_ns);
+        let remaining_ns = u64::try_from(remaining_ns)
+            .ok()
+            .filter(|remaining_ns| *remaining_ns > 0)?;
+        Some(remaining_ns.div_ceil(1_000_000_000))
+    }
+
     /// Whether a message has expired at `now_ns`, in nanoseconds since 1970.
     pub fn is_expired(&self, message: &Message<'_>, now_ns: i64) -> bool {
         let ttl = ttl_of(message).filter(|_| self.has_message_ttls);
@@ -51,9 +69,8 @@ impl Expiry {
     }
 }
 
-/// Returns the time to live of one message (ADR-43).
 fn ttl_of<'a>(message: &Message<'a>) -> Option<&'a str> {
-    str::from_utf8(exact_header(message.headers, "Nats-TTL")?).ok()
+    str::from_utf8(exact_header(message.headers, TTL_HEADER)?).ok()
 }
 
 /// Parses the time to live of a message: seconds, or a duration such as `1h`. Zero means none.

@@ -6,7 +6,7 @@ pub use super::consumer::{Consumer, ConsumerState, Pending, is_valid_name};
 pub use super::defect::{Defect, DefectKind, Severity};
 pub use super::encryption::StoreKeys;
 pub use super::error::Result;
-pub use super::expiry::Expiry;
+pub use super::expiry::{Expiry, TTL_HEADER};
 pub(crate) use super::layout::{ACCOUNT_FILE, CONSUMERS_FILE, METADATA_FILE};
 pub use super::layout::{ArchiveFormat, BackupLayout, MANIFEST_FILE, RECEIVED_FILE, START_FILE};
 pub use super::message_archive::MessageArchiveWriter;

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 import os
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from nats.js.kv import KeyValue
 
-from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start
+from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
 from lifeboat_tests.systems.newer import KEEP, VERSIONS
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.plain import Plain, until
 
 CHUNK = 128 << 10
 
@@ -125,3 +127,69 @@ async def object_without_room_is_refused_as_a_whole(path: Path) -> None:
 
         await servers.expect(15, f"restore objects b old {SHOP}", "no room")
         assert list(await objects(shop)) == ["new"]
+
+
+async def objects_of_other_clients_return_whole(path: Path) -> None:
+    """nats.net adds an empty chunk, and nats.js updates metadata without a rollup."""
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        js = shop.client.jetstream()
+        store = await js.create_object_store("files")
+        data, subject = os.urandom(CHUNK), "$O.files.M.YQ=="
+        nuid = (await store.put("a", data)).nuid
+        await js.publish(f"$O.files.C.{nuid}", b"")
+        meta = json.loads((await js.get_last_msg("OBJ_files", subject)).data or b"")
+        await js.publish(subject, json.dumps(meta | {"description": "signed"}).encode())
+        await servers.expect(0, f"backup stream OBJ_files b {SHOP}")
+
+        for repair in (KEEP, f"restore objects b a {SHOP}"):
+            await shop.api("STREAM.PURGE.OBJ_files")
+            await servers.expect(0, repair)
+            assert (await store.get_info("a")).description == "signed"
+        chunks = await js.get_msg(
+            "OBJ_files", (await js.stream_info("OBJ_files")).state.first_seq
+        )
+        assert chunks.data == data
+
+
+async def key_keeps_its_remaining_time_and_a_rejected_one_is_not_counted(
+    path: Path,
+) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        js = shop.client.jetstream()
+        await js.create_key_value(bucket="shop", max_value_size=1024)
+        await update(shop, "KV_shop", allow_msg_ttl=True)
+        await js.publish("$KV.shop.large", bytes(1000))
+        await js.publish("$KV.shop.token", b"secret", headers={"Nats-TTL": "1h"})
+        await servers.expect(0, f"backup stream KV_shop b {SHOP}")
+        await shop.api("STREAM.PURGE.KV_shop")
+        await asyncio.sleep(1)
+
+        await servers.expect(12, f"restore keys b '>' {SHOP}", "1 key brought back")
+        headers = (await js.get_last_msg("KV_shop", "$KV.shop.token")).headers
+        assert headers and 3000 < int(headers["Nats-TTL"]) < 3600, headers
+
+
+async def schedule_that_has_fired_is_not_published_again(path: Path) -> None:
+    async def has_fired() -> None:
+        info = await shop.api("STREAM.INFO.PAY", {"subjects_filter": ">"})
+        assert info["state"]["subjects"] == {"PAY.due": 1, "PAY.other": 1}
+
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        js = shop.client.jetstream()
+        await shop.create("PAY", allow_msg_schedules=True, allow_rollup_hdrs=True)
+        await js.publish("PAY.other", b"other")
+        due = datetime.now(timezone.utc) + timedelta(seconds=5)
+        headers = {
+            "Nats-Schedule": f"@at {due:%Y-%m-%dT%H:%M:%SZ}",
+            "Nats-Schedule-Target": "PAY.due",
+        }
+        await js.publish("PAY.schedule", b"payment", headers=headers)
+        await servers.expect(0, f"backup stream PAY b {SHOP}")
+        await until(has_fired)
+        await shop.api("STREAM.MSG.DELETE.PAY", {"seq": 1})
+
+        await servers.expect(0, f"republish b --no-tally {SHOP}")
+        assert await shop.read("PAY") == ["payment", "other"]

@@ -85,5 +85,6 @@ fn increment_of(carry: &Carry) -> Publication {
         payload_bytes: 0,
         role: Role::Value,
         is_conditional: false,
+        counted_as: None,
     }
 }

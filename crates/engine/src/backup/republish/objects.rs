@@ -3,7 +3,7 @@
 //! An object is uploaded as a client would: its chunks under a new ID, and then the message that names them. So it appears whole or
 //! not at all, and shares no chunk with an object that was renamed.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use super::entry::{Entry, Place};
 use super::publication::{Choice, Publication, Role};
@@ -36,6 +36,7 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
                 continue;
             };
             choice.publications.extend(upload);
+            choice.mark_last(decision);
         }
         choice.count(decision, &mut counts);
     }
@@ -52,11 +53,16 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
 
 /// Returns the subjects of the chunks that several objects name, as after a rename.
 fn find_shared_chunks(live: &[Entry]) -> HashSet<String> {
-    let mut named = HashSet::new();
-    let subjects = live.iter().filter_map(Entry::chunk_subject);
-    subjects
-        .filter(|subject| !named.insert(subject.clone()))
-        .collect()
+    let (mut owners, mut shared) = (HashMap::new(), HashSet::new());
+    for entry in live {
+        // An update by nats.js leaves the earlier metadata of the same object in the store.
+        if let Some(chunks) = entry.chunk_subject()
+            && *owners.entry(chunks.clone()).or_insert(&entry.subject) != &entry.subject
+        {
+            shared.insert(chunks);
+        }
+    }
+    shared
 }
 
 fn decide<'a>(situation: &Situation<'_>, versions: &Versions<'a>) -> Decision<'a> {
@@ -109,7 +115,10 @@ fn upload_of(
         None => &[],
     };
     let bytes: u64 = chunks.iter().map(|chunk| chunk.payload_bytes as u64).sum();
-    let is_whole = chunks.len() as u64 == meta.chunks
+    // If the size is a multiple of that of a chunk, nats.net adds an empty chunk, and does not count it.
+    let uncounted = u64::from(chunks.last().is_some_and(|chunk| chunk.payload_bytes == 0));
+    let is_whole = (meta.chunks..=meta.chunks.saturating_add(uncounted))
+        .contains(&(chunks.len() as u64))
         && (chunks.is_empty() || bytes == meta.size)
         && chunks.iter().all(|chunk| chunk.sequence < object.sequence);
     if !is_whole {

@@ -59,7 +59,10 @@ pub(super) fn check(situation: &Situation<'_>, choice: &mut Choice) -> Result<()
     for mut publication in chosen {
         match rehearsal.publish(&mut publication).map_err(refuse)? {
             None => choice.publications.push(publication),
-            Some(omission) => choice.summary.add_omission(omission),
+            Some(omission) => {
+                choice.summary.add_omission(omission);
+                choice.summary.discount(&publication);
+            }
         }
     }
     choice.summary.published = choice.publications.len() as u64;

@@ -23,6 +23,14 @@ pub(super) struct Publication {
     pub(super) role: Role,
     /// Whether it is stored only if no client has published to its subject since the plan.
     pub(super) is_conditional: bool,
+    /// Set if the summary counts it as a key or an object.
+    pub(super) counted_as: Option<ValueChange>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ValueChange {
+    Restored,
+    Overwritten,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +62,17 @@ impl Choice {
     }
 }
 
+impl RepublishSummary {
+    /// Takes a key or an object that was not stored out of the counts.
+    pub(super) fn discount(&mut self, publication: &Publication) {
+        match (&mut self.values, publication.counted_as) {
+            (Some(counts), Some(ValueChange::Restored)) => counts.restored -= 1,
+            (Some(counts), Some(ValueChange::Overwritten)) => counts.overwritten -= 1,
+            (None, _) | (_, None) => {}
+        }
+    }
+}
+
 impl Publication {
     pub(super) fn of(entry: &Entry, role: Role) -> Self {
         Self {
@@ -63,6 +82,7 @@ impl Publication {
             payload_bytes: entry.payload_bytes,
             role,
             is_conditional: false,
+            counted_as: None,
         }
     }
 

@@ -141,7 +141,11 @@ impl<'a> Publisher<'a> {
                 Ok(None) => Ok(Outcome::Overtaken),
                 Err(error) => Err(error),
             };
-            match outcome.map_err(failed)? {
+            let outcome = outcome.map_err(failed)?;
+            if !matches!(outcome, Outcome::Stored) {
+                summary.discount(publication);
+            }
+            match outcome {
                 Outcome::Stored => summary.published += 1,
                 Outcome::Overtaken => summary.overtaken += 1,
                 Outcome::Duplicate => summary.duplicates += 1,

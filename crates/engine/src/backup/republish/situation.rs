@@ -12,7 +12,7 @@ use crate::backup::undo::{is_new_stream, model_of};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::internal::Expiry;
-use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
+use lifeboat_archive::internal::model::effects::{Meaning, StreamModel, exact_header};
 use lifeboat_archive::internal::model::{SubjectPattern, filter_patterns};
 
 pub(super) struct Situation<'a> {
@@ -130,11 +130,12 @@ impl<'a> Situation<'a> {
             NamePattern::Key(pattern) => Some(pattern.clone()),
             NamePattern::Object(_) => None,
         });
-        let subjects = self
-            .saved
-            .selected
-            .iter()
-            .map(|entry| entry.subject.as_str());
+        // A schedule that has fired is gone, and only its message on the target subject shows that.
+        let subjects = self.saved.selected.iter().flat_map(|entry| {
+            let target = exact_header(&entry.headers, "Nats-Schedule-Target")
+                .and_then(|target| str::from_utf8(target).ok());
+            [entry.subject.as_str()].into_iter().chain(target)
+        });
         let oldest_ns = self
             .saved
             .selected

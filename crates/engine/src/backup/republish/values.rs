@@ -3,9 +3,10 @@
 use super::entry::Entry;
 use super::events::Recognizer;
 use super::options::Undo;
-use super::publication::{Choice, Publication, Role};
+use super::publication::{Choice, Publication, Role, ValueChange};
 use super::situation::{Situation, Versions};
 use super::summary::ValueCounts;
+use lifeboat_archive::internal::TTL_HEADER;
 use lifeboat_archive::internal::model::finding::topics;
 
 /// What happens to a key or an object.
@@ -37,7 +38,8 @@ fn undo_keys(situation: &Situation<'_>, undo: &Undo, choice: &mut Choice) {
         let is_same = |wanted: &Entry, current: &Entry| wanted.id.content == current.id.content;
         let decision = decide_undo(situation, undo, versions, is_same);
         if let Some(value) = choice.count(decision, &mut counts) {
-            choice.publications.push(rewrite(value));
+            choice.publications.push(rewrite(value, situation));
+            choice.mark_last(decision);
         }
     }
     choice.summary.values = Some(counts);
@@ -80,14 +82,21 @@ fn republish_keys(situation: &Situation<'_>, choice: &mut Choice) {
                 &mut summary.outdated
             };
             *skipped = skipped.saturating_sub(1);
-            choice.publications.push(rewrite(last));
+            choice.publications.push(rewrite(last, situation));
         }
     }
 }
 
-fn rewrite(value: &Entry) -> Publication {
+/// A time to live counts from the publish, so the value gets what is left of its own.
+fn rewrite(value: &Entry, situation: &Situation<'_>) -> Publication {
     let mut publication = Publication::of(value, Role::Value);
     publication.headers = publication.headers.without_id();
+    if let Some(seconds) = situation
+        .expiry
+        .remaining_seconds(&value.original(), situation.now_ns)
+    {
+        publication.headers = publication.headers.with(TTL_HEADER, seconds);
+    }
     publication
 }
 
@@ -136,6 +145,18 @@ fn find_wanted<'a>(undo: &Undo, versions: &Versions<'a>, has_value: bool) -> Opt
 }
 
 impl Choice {
+    /// Notes in the last publication how its key or object was counted.
+    pub(super) fn mark_last(&mut self, decision: Decision<'_>) {
+        if let Some(last) = self.publications.last_mut() {
+            let overwrites = matches!(decision, Decision::Overwrite(_));
+            last.counted_as = Some(if overwrites {
+                ValueChange::Overwritten
+            } else {
+                ValueChange::Restored
+            });
+        }
+    }
+
     /// Returns the value to publish.
     pub(super) fn count<'a>(
         &mut self,

@@ -25,12 +25,17 @@ pub(crate) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result
 
     let mut fragments = Sequences::new();
     metas.sort_by_key(|(sequence, _)| optional.contains(*sequence));
+    // An update by nats.js leaves the earlier metadata of an object in the store.
+    let mut whole_objects = HashSet::new();
     for (sequence, meta) in metas {
         let Some(subject) = meta.chunk_subject() else {
             continue;
         };
         let own = chunks.remove(subject.as_bytes()).unwrap_or_default();
-        if own.len() < meta.chunks {
+        let object = (meta.name, subject);
+        if own.len() >= meta.chunks {
+            whole_objects.insert(object);
+        } else if !whole_objects.contains(&object) {
             fragments |= own;
             fragments.insert(sequence);
         }
