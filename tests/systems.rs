@@ -565,10 +565,11 @@ cases! {
     applied:
     nothing_is_destroyed_without_a_terminal_and_a_yes,
     #[ignore = "slow"]
-    each_suspected_loss_gets_its_own_answer,
+    accepted_loss_stays_out_of_the_plan,
     restore_of_a_recreated_stream_names_what_can_be_lost,
     empty_system_is_restored_without_a_terminal,
     journal_of_another_system_is_refused,
+    journal_of_each_release_is_continued,
     #[ignore = "slow"]
     lost_quorum_is_recovered_although_a_restore_is_killed,
     #[ignore = "slow"]
@@ -580,15 +581,31 @@ cases! {
     figures_equal_the_ledger,
     #[ignore = "slow"]
     figures_equal_the_ledger_after_further_accidents,
-    #[ignore = "slow"]
-    step_that_drops_newer_messages_and_a_consumer_is_counted,
-    republication_that_stores_nothing_accepts_no_loss,
-    #[ignore = "slow"]
-    step_that_restores_an_older_backup_is_counted,
+    messages_whose_ids_the_server_still_knows_come_back,
+    count_that_differs_from_the_plan_is_an_error,
     #[ignore = "slow"]
     recovery_prints_its_tally_as_json,
     #[ignore = "slow"]
-    stream_that_was_republished_is_restored_only_once,
+    stream_that_was_republished_is_not_replaced,
+}
+
+cases! {
+    families:
+    purged_stream_and_its_copies_take_one_question,
+    source_that_has_begun_anew_gives_its_messages_back,
+    #[ignore = "slow"]
+    source_that_has_skipped_messages_gets_them,
+    purged_copy_gets_all_messages_of_its_upstream,
+    known_gap_gives_12_and_a_dry_run_changes_nothing,
+    lowered_limit_returns_and_a_later_edit_stays,
+    two_purges_are_undone_by_one_plan,
+    #[ignore = "slow"]
+    many_lost_streams_take_one_question,
+    repeated_work_alone_gives_0,
+    rollback_keeps_what_clients_have_done_since,
+    queue_that_would_repeat_its_jobs_refuses_the_plan,
+    #[ignore = "slow"]
+    recovery_that_is_killed_with_a_detached_source_continues,
 }
 
 cases! {
@@ -596,7 +613,7 @@ cases! {
     #[ignore = "slow"]
     mirror_is_the_only_source_without_a_backup,
     #[ignore = "slow"]
-    mirror_that_its_upstream_has_overtaken_is_restored,
+    mirror_that_is_ahead_gives_its_messages_back,
     mirror_has_a_message_that_a_salvage_lacks,
     stream_that_sources_it_is_named,
     jobs_of_a_hanging_worker_come_back,

@@ -49,9 +49,7 @@ pub(crate) use online::{
 };
 pub(crate) use period::Period;
 pub(crate) use qualify::Qualify;
-pub(crate) use repair::{
-    DrillBackupArgs, NO_TALLY_VARIABLE, Republish, RestoreConsumer, RestoreValues,
-};
+pub(crate) use repair::{DrillBackupArgs, Republish, RestoreConsumer, RestoreValues};
 pub(crate) use repo::{
     FromRepo, Location, Repo, RepoExport, RepoList, RepoPrune, RepoVerify, ToRepo, moment,
 };

@@ -122,7 +122,7 @@ pub(crate) struct Republish {
     pub connect: Connect,
 }
 
-pub(crate) const NO_TALLY_VARIABLE: &str = "LIFEBOAT_NO_TALLY";
+const NO_TALLY_VARIABLE: &str = "LIFEBOAT_NO_TALLY";
 
 #[derive(Debug, Args)]
 pub(crate) struct TallyArgs {

@@ -11,7 +11,7 @@ use super::logins::SystemLogin;
 use super::shared::{dismissal, pattern};
 
 /// The servers and the logins. The `NATS_*` variables and the selected context describe one account, so they do not apply.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connection")]
 #[command(group = ArgGroup::new("system_login").args(["sys_context", "sys_user", "sys_creds"]).multiple(true).required(true))]
 pub(crate) struct SystemConnect {
@@ -58,13 +58,19 @@ pub(crate) struct SystemNames {
 
 #[derive(Debug, Args)]
 pub(crate) struct Triage {
-    /// Carry out the plan, and plan again until the system is healthy
+    /// Repair the servers and the streams
     ///
-    /// It asks before each destructive step, and waits where you have to start a server. Without a terminal, it stops there. It
-    /// writes to the current directory. After an interruption, the same command continues. It ends by counting what has come back
-    /// and what is still missing.
+    /// It plans the repair of all damaged streams, their mirrors and their sources, shows the result, and asks once. Clients and
+    /// backups can keep running. It waits where you have to start a server. It writes to the current directory. After an
+    /// interruption, the same command continues.
     #[arg(long)]
     pub apply: bool,
+    /// Agree to the plan, and accept what is gone for good; also remove the servers of --lost
+    #[arg(long, requires = "apply", conflicts_with = "dry_run")]
+    pub yes: bool,
+    /// Show the plan and its result, and change nothing
+    #[arg(long, requires = "apply")]
+    pub dry_run: bool,
     /// Server that will never return with its disk, by name or peer id; can be repeated
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub lost: Vec<String>,

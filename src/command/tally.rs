@@ -11,8 +11,8 @@ use crate::exit::Exit;
 use crate::report::tally::TallyRow;
 use crate::ui;
 use lifeboat_engine::internal::backup::{
-    AccountRestoreSummary, AccountTally, Beginning, Count, Lack, Republication, RestoreSummary,
-    SavedSource, SourceKind, TallyRequest,
+    AccountRestoreSummary, AccountTally, Beginning, Count, Lack, Relatives, Republication,
+    RestoreSummary, SavedSource, SourceKind, TallyRequest,
 };
 use lifeboat_engine::internal::jetstream::Connection;
 
@@ -91,6 +91,7 @@ impl Counter<'_> {
             stream: &summary.stream,
             sources: &sources,
             beginning: replaced.map_or(Beginning::Absent, |_| Beginning::Replaced),
+            relatives: Relatives::All,
             began_ns: self.repairs.began_ns,
             republication: None,
             work_directory: &work_directory.map_or_else(lasting_directory, Path::to_owned),
@@ -108,6 +109,7 @@ impl Counter<'_> {
             stream,
             sources: &[saved(SourceKind::Backup, &self.repairs.source.path)],
             beginning: Beginning::Kept,
+            relatives: Relatives::All,
             began_ns: self.repairs.began_ns,
             republication: Some(republication),
             work_directory,

@@ -21,7 +21,7 @@ pub(super) enum Target {
 
 pub(super) struct SystemTarget {
     pub(super) system: SystemConnection,
-    logins: Logins,
+    pub(super) logins: Logins,
 }
 
 impl AnyLogins {

@@ -23,6 +23,7 @@ mod metrics;
 mod printable;
 pub(crate) mod qualification;
 pub(crate) mod recovery;
+pub(crate) mod recovery_plan;
 mod repair;
 mod repository;
 mod restore_test;
@@ -91,7 +92,7 @@ pub(crate) use system::{
     system_point_json, system_point_text, system_restore_json, system_restore_text,
     system_round_json, system_round_text, system_verification_json, system_verification_text,
 };
-pub(crate) use triage::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
+pub(crate) use triage::{brief_triage_text, situation_text, step_text, triage_text};
 pub(crate) use writer_status::{Target, WriterStatus};
 
 use lifeboat_drill::internal::summary::{align_right, text_table};

@@ -1,160 +1,167 @@
-//! Formats the end of a recovery: what came back, what is still missing, and what no source shows.
+//! Formats the end of a recovery: what came back, what is gone for good, and what no source shows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::layout::elapsed_text;
+use super::recovery_plan::{PlanReport, describe_gone};
 use super::tally::{TallyRow, tally_json, tally_text};
 use super::triage::brief_triage_text;
-use lifeboat_archive::internal::model::parse_time_ns;
-use lifeboat_archive::internal::time_text;
-use lifeboat_engine::internal::triage::recovery::{Recovery, Remedy, StreamRecord, remedy_for};
-use lifeboat_engine::internal::triage::{StreamTriage, Triage};
+use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_archive::internal::model::list_names;
+use lifeboat_engine::internal::backup::Count;
+use lifeboat_engine::internal::triage::Triage;
+use lifeboat_engine::internal::triage::recovery::{Journal, StreamRecord};
 
-const NANOSECONDS: i64 = 1_000_000_000;
+/// What one run of a recovery has found and done.
+#[derive(Debug, Default)]
+pub(crate) struct RecoveryReport {
+    /// The last one.
+    pub(crate) triage: Option<Triage>,
+    pub(crate) plans: Vec<PlanReport>,
+    /// By the labels of their streams.
+    pub(crate) counts: BTreeMap<String, Count>,
+    /// What the restores lack, or could not check.
+    pub(crate) findings: Findings,
+}
 
-pub(crate) fn recovery_text(recovery: &Recovery, healthy: &Triage, elapsed: Duration) -> String {
-    let rows = rows_of(recovery);
-    let mut lines: Vec<_> = (!rows.is_empty())
-        .then(|| tally_text(&rows))
-        .into_iter()
-        .collect();
-    lines.extend(remarks_of(recovery, healthy));
-    // The word "healthy" must not stand above a loss.
-    lines.push(brief_triage_text(healthy));
-
-    let elapsed = elapsed_text(elapsed);
-    lines.push(format!("The recovery took {elapsed}."));
-    if (recovery.journal.streams.values()).any(|record| record.remedy == Remedy::Restored) {
-        lines.push(String::from(
-            "Now run `sync` on each server, and take a backup. Then start the clients and the scheduled backups.",
+impl RecoveryReport {
+    /// Formats a recovery whose last triage has nothing left to do.
+    pub(crate) fn text(&self, journal: &Journal, triage: &Triage, elapsed: Duration) -> String {
+        let mut lines = Vec::from_iter(self.table());
+        lines.extend(self.remarks(journal));
+        // The word "healthy" must not stand above a loss.
+        lines.push(brief_triage_text(triage));
+        let advice = (!self.counts.is_empty())
+            .then_some(" Now run `sync` on each server, and take a backup.");
+        lines.push(format!(
+            "The recovery took {}.{}",
+            elapsed_text(elapsed),
+            advice.unwrap_or_default()
         ));
+        lines.join("\n")
     }
-    lines.join("\n")
-}
 
-/// `error` says why the recovery is not finished.
-pub(crate) fn recovery_json(recovery: &Recovery, error: Option<&str>, elapsed: Duration) -> Value {
-    let healthy = recovery.triage.as_ref().filter(|_| error.is_none());
-    json!({
-        "recovered": error.is_none(),
-        "error": error,
-        "tally": tally_json(&rows_of(recovery)),
-        "notes": healthy.map(|healthy| remarks_of(recovery, healthy)).unwrap_or_default(),
-        "seconds": elapsed.as_secs(),
-        "triage": recovery.triage,
-    })
-}
+    pub(crate) fn table(&self) -> Option<String> {
+        (!self.counts.is_empty()).then(|| tally_text(&self.rows()))
+    }
 
-/// Returns the streams of the last tally.
-pub(crate) fn rows_of(recovery: &Recovery) -> Vec<TallyRow> {
-    let streams = recovery.triage.iter().flat_map(|triage| &triage.streams);
-    let rows = streams.filter_map(|stream| {
-        let label = stream.label();
-        let record = recovery.journal.streams.get(&label)?;
-        let count = recovery.counts.get(&label)?.clone();
-        Some(TallyRow::new(label, count, |lack| {
-            remedy_for(stream, record, lack)?.command
-        }))
-    });
-    rows.collect()
-}
+    /// `error` says why the recovery is not finished.
+    pub(crate) fn json(
+        &self,
+        journal: &Journal,
+        is_recovered: bool,
+        error: Option<&str>,
+        elapsed: Duration,
+    ) -> Value {
+        json!({
+            "recovered": is_recovered,
+            "error": error,
+            "plans": self.plans,
+            "tally": tally_json(&self.rows()),
+            "notes": if is_recovered { self.remarks(journal) } else { Vec::new() },
+            "seconds": elapsed.as_secs(),
+            "triage": self.triage,
+        })
+    }
 
-fn remarks_of(recovery: &Recovery, healthy: &Triage) -> Vec<String> {
-    let existing: BTreeSet<_> = healthy.streams.iter().map(StreamTriage::label).collect();
-    let mut remarks = BTreeMap::<Remark, Vec<&str>>::new();
-    for (label, record) in &recovery.journal.streams {
-        let is_counted = recovery.counts.contains_key(label);
-        for remark in Remark::about(record, existing.contains(label), is_counted) {
-            remarks.entry(remark).or_default().push(label);
+    /// Returns what decides the exit code of a finished recovery.
+    pub(crate) fn all_findings(&self, journal: &Journal) -> Findings {
+        let lossy = journal
+            .streams
+            .iter()
+            .filter(|(_, record)| record.gone.at_least + record.left_out > 0 || record.is_given_up);
+        let mut findings = self.findings.clone();
+        findings.extend(
+            lossy.map(|(label, _)| Finding::new(topics::GONE_FOR_GOOD, "").of_stream(label)),
+        );
+        findings
+    }
+
+    fn rows(&self) -> Vec<TallyRow> {
+        let counts = self.counts.iter();
+        counts
+            .map(|(label, count)| TallyRow::new(label.clone(), count.clone(), |_| None))
+            .collect()
+    }
+
+    /// Streams with the same remark share a line.
+    fn remarks(&self, journal: &Journal) -> Vec<String> {
+        let mut remarks = BTreeMap::<Remark, Vec<&str>>::new();
+        for (label, record) in &journal.streams {
+            for remark in Remark::about(record) {
+                remarks.entry(remark).or_default().push(label);
+            }
         }
+        for label in &journal.without_quorum {
+            remarks
+                .entry(Remark::OnlyOnLostServers)
+                .or_default()
+                .push(label);
+        }
+        let sentences = remarks
+            .iter()
+            .map(|(remark, labels)| remark.describe(&list_names(labels)));
+        let findings = self
+            .findings
+            .iter()
+            .map(|finding| format!("{finding} [{}]", finding.topic.name()));
+        sentences.chain(findings).collect()
     }
-    let sentences = remarks.iter();
-    sentences
-        .map(|(remark, labels)| remark.describe(&labels.join(", ")))
-        .collect()
 }
 
-/// What the table does not say about a stream. Streams with the same remark share a line.
+/// What the table does not say about a stream.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Remark {
-    BackWithServers,
     ConsumersRestored,
-    Gone,
-    Accepted(String),
-    AcceptedLoss,
-    AcceptedUnknown,
-    IncompleteStep,
-    GapAfterBackup(String),
-    GapBeforeFailure,
+    GivenUp,
+    /// With the number of messages.
+    Gone(String),
+    /// With the most messages that can be lost.
+    PossiblyGone(u64),
+    Accepted,
+    GapAfter(String),
     OnlyOnLostServers,
 }
 
 impl Remark {
-    fn about(record: &StreamRecord, exists: bool, is_counted: bool) -> impl Iterator<Item = Self> {
-        let outcome = match record.remedy {
-            _ if !exists => record.accepted.is_none().then_some(Self::Gone),
-            Remedy::ConsumersRestored => Some(Self::ConsumersRestored),
-            Remedy::Servers if !is_counted && record.accepted.is_none() => {
-                Some(Self::BackWithServers)
-            }
-            Remedy::Servers | Remedy::Republished | Remedy::Restored => None,
+    fn about(record: &StreamRecord) -> impl Iterator<Item = Self> {
+        let gone = match (record.gone.at_least, record.gone.at_most) {
+            (0, 0) => None,
+            (0, most) => Some(Self::PossiblyGone(most)),
+            _ => Some(Self::Gone(describe_gone(record.gone, false))),
         };
-        let gap = match &record.backup_time {
-            Some(time) if record.remedy == Remedy::Restored => {
-                let second_ns = parse_time_ns(time).map(|time_ns| time_ns - time_ns % NANOSECONDS);
-                Some(Self::GapAfterBackup(time_text(second_ns)))
-            }
-            Some(_) | None if record.has_lost_quorum => Some(Self::OnlyOnLostServers),
-            Some(_) | None => {
-                (record.remedy >= Remedy::Republished).then_some(Self::GapBeforeFailure)
-            }
-        };
-        let accepted = record.accepted.clone().map(Self::Accepted);
-        let accepted_loss = record.accepted_loss.map(|_| {
-            if record.accepts_unknown {
-                Self::AcceptedUnknown
-            } else {
-                Self::AcceptedLoss
-            }
-        });
-        let incomplete = (record.is_incomplete && record.remedy == Remedy::Restored)
-            .then_some(Self::IncompleteStep);
-        [outcome, accepted, accepted_loss, incomplete, gap]
-            .into_iter()
-            .flatten()
+        let remarks = [
+            (!record.consumers.is_empty()).then_some(Self::ConsumersRestored),
+            record.is_given_up.then_some(Self::GivenUp),
+            gone,
+            (record.is_accepted && !record.is_given_up).then_some(Self::Accepted),
+            record.unknown_since.clone().map(Self::GapAfter),
+        ];
+        remarks.into_iter().flatten()
     }
 
     fn describe(&self, streams: &str) -> String {
         match self {
-            Self::BackWithServers => {
-                format!("Healthy again without a repair, and not counted: {streams}.")
-            }
             Self::ConsumersRestored => format!("Consumers restored from the backup: {streams}."),
-            Self::Gone => format!("Lost, because no server and no backup has them: {streams}."),
-            Self::Accepted(finding) => format!("Accepted for {streams}: {finding}."),
-            Self::AcceptedLoss => format!("Accepted for {streams}: what the table shows."),
-            Self::AcceptedUnknown => format!(
-                "Accepted for {streams}: an incomplete count, so more can be missing than the table shows."
+            Self::GivenUp => format!("Lost, because no server and no backup has them: {streams}."),
+            Self::Gone(messages) => format!(
+                "Lost for good: {messages} of the messages that {streams} got after the backup."
             ),
-            Self::IncompleteStep => format!(
-                "Unknown: whether the lines with `incomplete` above still apply to {streams}. Read them, and run the triage again in two minutes."
+            Self::PossiblyGone(most) => format!(
+                "Unknown: whether {streams} has lost up to {most} of its messages after the backup."
             ),
-            Self::GapAfterBackup(time) => {
-                format!(
-                    "Unknown: whatever was published to {streams} between {time} and the failure. Consumers can receive again what was finished in that time."
-                )
+            Self::Accepted => {
+                format!("Accepted for {streams}: the remaining differences from the backups.")
             }
-            Self::GapBeforeFailure => format!(
-                "Unknown: whatever was published to {streams} before the failure, and no backup or disk has."
+            Self::GapAfter(time) => format!(
+                "Unknown: whatever was published to {streams} between {time} and the failure."
             ),
-            Self::OnlyOnLostServers => {
-                format!(
-                    "Unknown: the messages of {streams} that had reached only the lost servers."
-                )
-            }
+            Self::OnlyOnLostServers => format!(
+                "Unknown: the messages of {streams} that had reached only the lost servers."
+            ),
         }
     }
 }

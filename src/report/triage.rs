@@ -18,7 +18,7 @@ pub(crate) fn triage_text(triage: &Triage, detail: Detail) -> String {
 }
 
 /// Formats the steps of a triage, with their answers.
-pub(crate) fn steps_text(triage: &Triage) -> String {
+fn steps_text(triage: &Triage) -> String {
     step_lines(&triage.steps).join("\n")
 }
 

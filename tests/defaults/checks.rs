@@ -41,7 +41,7 @@ cases! {
     #[ignore = "slow"]
     rollback_is_found_behind_ten_backups,
     #[ignore = "slow"]
-    recovery_without_a_count_is_inconclusive,
+    recovery_without_logins_takes_those_of_the_backup,
     samples_are_a_gap_between_a_restart_and_a_backup,
     older_incidents_are_a_gap,
     #[ignore = "slow"]

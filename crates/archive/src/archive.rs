@@ -235,10 +235,10 @@ impl Archive {
             if let Item::Message(message) = &item
                 && is_live(message.sequence)
             {
-                let before = (supplement.as_mut()).map_or(Ok(()), |added| {
-                    added.read_before(message.sequence, on_message)
-                });
-                let visited = before.and_then(|()| on_message(message));
+                let visited = match &mut supplement {
+                    Some(added) => added.read_with(message, on_message),
+                    None => on_message(message),
+                };
                 if visited.is_err() {
                     supplement = None;
                 }

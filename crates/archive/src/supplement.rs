@@ -29,6 +29,8 @@ struct Entry {
     subject: usize,
     headers: usize,
     payload: usize,
+    /// Whether it is read in place of the archive's message with its sequence.
+    is_replacement: bool,
 }
 
 impl Supplement {
@@ -52,6 +54,18 @@ impl Supplement {
         if self.entries.contains_key(&message.sequence) {
             return Ok(());
         }
+        self.insert(message, false)
+    }
+
+    /// Adds a message in place of any other with its sequence, also that of the archive.
+    ///
+    /// # Errors
+    /// Fails if the file can't be written.
+    pub fn replace(&mut self, message: &Message<'_>) -> Result<()> {
+        self.insert(message, true)
+    }
+
+    fn insert(&mut self, message: &Message<'_>, is_replacement: bool) -> Result<()> {
         let content = [message.subject, message.headers, message.payload].concat();
         let entry = Entry {
             offset: self
@@ -61,6 +75,7 @@ impl Supplement {
             subject: message.subject.len(),
             headers: message.headers.len(),
             payload: message.payload.len(),
+            is_replacement,
         };
         self.entries.insert(message.sequence, entry);
         Ok(())
@@ -110,14 +125,29 @@ pub(super) struct SupplementReader<'a> {
 }
 
 impl SupplementReader<'_> {
-    /// Reads the messages before `end`. A message at `end` is skipped, because the archive has it.
+    /// Reads the messages before one of the archive, and then that message or its replacement.
+    pub(super) fn read_with(
+        &mut self,
+        archived: &Message<'_>,
+        on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
+    ) -> VisitResult {
+        let entry = self.supplement.entries.get(&archived.sequence);
+        if entry.is_some_and(|entry| entry.is_replacement) {
+            return self.read_before(archived.sequence.saturating_add(1), on_message);
+        }
+        self.read_before(archived.sequence, on_message)?;
+        self.next = self.next.max(archived.sequence.saturating_add(1));
+        on_message(archived)
+    }
+
+    /// Reads the messages before `end` that were not read yet.
     pub(super) fn read_before(
         &mut self,
         end: u64,
         on_message: &mut dyn FnMut(&Message<'_>) -> VisitResult,
     ) -> VisitResult {
         let start = self.next.min(end);
-        self.next = self.next.max(end.saturating_add(1));
+        self.next = self.next.max(end);
         for (&sequence, entry) in self.supplement.entries.range(start..end) {
             if self.live.is_some_and(|live| !live.contains(sequence)) {
                 continue;

@@ -21,6 +21,8 @@ pub enum Purpose {
     Restore,
     /// The point only adds to a running stream, so [`Moment::LastGood`] is the default.
     Repair,
+    /// The same, for a caller that has chosen the point for an incident, and tells the user about that itself.
+    Recovery,
     /// The point is copied, often on a schedule. After a small loss, the newest one is still of use.
     Export,
     /// The point is only looked at, so nothing is refused.
@@ -41,7 +43,7 @@ impl Purpose {
             (Some(moment), _) => moment,
             (None, _) if incidents.is_empty() => Moment::Latest,
             (None, Self::Export | Self::Inspection) if !has_severe => Moment::Latest,
-            (None, Self::Repair | Self::Inspection) => Moment::LastGood,
+            (None, Self::Repair | Self::Recovery | Self::Inspection) => Moment::LastGood,
             (None, Self::Restore | Self::Export) => return Err(refuse_newest(incidents, account)),
         };
         if moment == Moment::LastGood && self != Self::Inspection {

@@ -18,21 +18,15 @@ pub(super) use record::{AuditedAccount, Recorder};
 
 pub(super) async fn run(arguments: Accept) -> Outcome {
     start_output(&arguments.output);
-    let no_progress = arguments.output.no_progress;
-    let all = Sources::new(&arguments.backups, &arguments.repo, no_progress);
+    let all = Sources::new(
+        &arguments.backups,
+        &arguments.repo,
+        arguments.output.no_progress,
+    );
     let all = all.ok_or_else(|| Failure::new(Exit::Usage, "pass --backups or --repo"))?;
-    // An audit of the directories alone can find a loss that the points explain.
-    let directories = all.only_directories();
     let mut recorder = Recorder::new(&arguments.names, &arguments.backups);
     let target = Box::pin(arguments.logins.open(arguments.logins.has_system_login())).await?;
-    for sources in [all].into_iter().chain(directories) {
-        match &target {
-            Target::Account { connection, .. } => {
-                Box::pin(in_account(connection, sources, &mut recorder)).await?
-            }
-            Target::System(target) => Box::pin(in_system(target, sources, &mut recorder)).await?,
-        }
-    }
+    Box::pin(record(&target, all, &mut recorder)).await?;
 
     let json = || {
         let accepted = recorder.accepted.iter();
@@ -52,6 +46,25 @@ pub(super) async fn run(arguments: Accept) -> Outcome {
     } else {
         Exit::Refused
     })
+}
+
+/// Finds the losses that the recorder names, and records them.
+pub(super) async fn record(
+    target: &Target,
+    all: Sources,
+    recorder: &mut Recorder<'_>,
+) -> Result<(), Failure> {
+    // An audit of the directories alone can find a loss that the points explain.
+    let directories = all.only_directories();
+    for sources in [all].into_iter().chain(directories) {
+        match target {
+            Target::Account { connection, .. } => {
+                Box::pin(in_account(connection, sources, recorder)).await?
+            }
+            Target::System(target) => Box::pin(in_system(target, sources, recorder)).await?,
+        }
+    }
+    Ok(())
 }
 
 async fn in_account(

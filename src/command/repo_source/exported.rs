@@ -44,7 +44,9 @@ impl Exported {
         let options = export_options(from)?;
         let catalog = repository.catalog().await?;
         let choice = catalog.choose_for(purpose, from.at, names).await?;
-        announce_choice(&choice);
+        if purpose != Purpose::Recovery {
+            announce_choice(&choice);
+        }
         let export = Box::pin(repository.export(&choice.point, names, target, &options)).await?;
         Ok(Self {
             location,

@@ -9,9 +9,6 @@ use lifeboat_repository::internal::Recipients;
 use crate::command::Failure;
 use crate::ui;
 
-/// A recovery sets this variable for its steps. It encrypts their replaced streams after its own tally.
-pub(in crate::command) const RECOVERY_STEP_VARIABLE: &str = "LIFEBOAT_RECOVERY_STEP";
-
 /// How replaced streams are left on the disk.
 pub(in crate::command) struct ReplacedStreams {
     /// Not set if they stay as they are.
@@ -23,10 +20,9 @@ impl ReplacedStreams {
     pub(in crate::command) async fn for_repositories(
         locations: &[String],
     ) -> Result<Self, Failure> {
-        let is_step = std::env::var_os(RECOVERY_STEP_VARIABLE).is_some();
         let mut recipients = None;
         for location in locations {
-            if !is_step && recipients.is_none() {
+            if recipients.is_none() {
                 recipients = Box::pin(Recipients::of_repository(location)).await?;
             }
         }

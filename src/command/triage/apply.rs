@@ -1,34 +1,48 @@
-//! `triage --apply`: carries out the orders of a [`Recovery`], which makes all decisions.
+//! `triage --apply`: repairs the servers step by step, and then all damaged streams by one plan.
 
 use std::time::{Duration, Instant};
 
-use super::counter::Counter;
-use super::examine::{Knowledge, examine};
+use glob::Pattern;
+
+use super::examine::{Knowledge, connect, examine};
 use super::journal_file::{FILE, JournalFile};
-use super::operator::Operator;
-use super::tasks::Runner;
+use super::operator::{Operator, Reply, stopped};
+use super::server_steps::{Progress, ServerRepairs};
+use super::stream_repairs::StreamRepairs;
 use crate::cli::Triage as Arguments;
+use crate::command::accept::{Recorder, record};
 use crate::command::conclusion::Conclusion;
+use crate::command::restore::replaced_streams::ReplacedStreams;
+use crate::command::saved::Sources;
+use crate::command::target::{SystemTarget, Target};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::report::recovery::{recovery_json, recovery_text, rows_of};
-use crate::report::tally::tally_text;
-use crate::report::{brief_triage_text, situation_text, step_text, steps_text, triage_text};
+use crate::report::recovery::RecoveryReport;
+use crate::report::{brief_triage_text, situation_text, triage_text};
 use crate::ui;
-use lifeboat_engine::internal::triage::recovery::{
-    Completion, Counts, Ending, Event, Notice, Order, Recovery,
-};
-use lifeboat_engine::internal::triage::{Step, StreamTriage, Task, Triage};
+use lifeboat_engine::internal::triage::recovery::{Acceptance, Stage, next_stage};
+use lifeboat_engine::internal::triage::{Action, Step, Triage};
 
-struct Driver<'a> {
+const TRIAGE_PAUSE: Duration = Duration::from_secs(2);
+/// The most plans in a row whose steps fail, or are the same.
+const MAX_FRUITLESS_PLANS: u32 = 3;
+/// A further plan for the streams takes a further backup or consumer, or a new loss.
+const MAX_STREAM_PLANS: u32 = 4;
+
+struct Recovery<'a> {
     arguments: &'a Arguments,
     operator: Operator,
     file: JournalFile,
-    recovery: Recovery,
+    report: RecoveryReport,
+    last_change: Instant,
+    /// The action and the server of each step in the last plan for the servers.
+    last_steps: Vec<(Action, Option<String>)>,
+    fruitless_plans: u32,
+    stream_plans: u32,
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Outcome {
-    let operator = Operator::new(arguments.json);
+    let operator = Operator::new(&arguments);
     let interrupted = JournalFile::read(&arguments)?;
     if let Some(file) = &interrupted {
         let minutes = file.elapsed().as_secs() / 60;
@@ -36,25 +50,38 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
             "Continuing the recovery in {FILE}, which began {minutes} min ago."
         ))?;
     }
-    let mut driver = Driver {
+    let mut recovery = Recovery {
         arguments: &arguments,
         operator,
         file: interrupted.unwrap_or_else(|| JournalFile::begin(&arguments)),
-        recovery: Recovery::default(),
+        report: RecoveryReport::default(),
+        last_change: Instant::now(),
+        last_steps: Vec::new(),
+        fruitless_plans: 0,
+        stream_plans: 0,
     };
-    driver.recovery.journal.clone_from(&driver.file.journal);
-    driver.recovery.is_attended = driver.operator.is_present;
-    driver.recovery.allowances = arguments.allow.allowances();
-    driver.recovery.given_lost.clone_from(&arguments.lost);
-
-    let outcome = Box::pin(driver.run()).await;
+    let outcome = Box::pin(recovery.run()).await;
+    let Recovery {
+        operator,
+        file,
+        report,
+        ..
+    } = &recovery;
     if arguments.json {
         let error = outcome.as_ref().err().map(Failure::to_string);
-        let result = recovery_json(&driver.recovery, error.as_deref(), driver.file.elapsed());
+        let is_recovered = error.is_none() && !arguments.dry_run;
+        let result = report.json(
+            &file.journal,
+            is_recovered,
+            error.as_deref(),
+            file.elapsed(),
+        );
         ui::print(&serde_json::to_string_pretty(&result)?)?;
+    } else if let Some(table) = report.table().filter(|_| outcome.is_err()) {
+        operator.tell(&format!("\n{table}"))?;
     }
     outcome.map_err(|failure| {
-        if !JournalFile::exists() {
+        if !JournalFile::exists() || arguments.dry_run {
             return failure;
         }
         let text = format!("{failure}; the same command continues the recovery, in this directory");
@@ -62,183 +89,183 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     })
 }
 
-impl Driver<'_> {
+impl Recovery<'_> {
     async fn run(&mut self) -> Outcome {
-        let (began, mut order) = (Instant::now(), Order::Examine);
         loop {
-            let operator = &self.operator;
-            let event = match order {
-                Order::Examine => Box::pin(self.examine()).await?,
-                Order::Decide(step) => Event::Replied(operator.decide(&step).await?),
-                Order::CheckServer(node) => Event::Replied(operator.ask_about_server(&node).await?),
-                Order::Allow => Event::Replied(operator.allow().await?),
-                Order::AwaitPerson(directory) => {
-                    Event::Replied(operator.await_completion(directory.as_deref()).await?)
-                }
-                Order::Perform(step) => Event::Performed(Box::pin(self.perform(&step)).await?),
-                Order::Pause(time) => operator.pause(time).await.map(|()| Event::Paused)?,
-                Order::Count(streams) => Event::Counted(Box::pin(self.count(&streams)).await?),
-                Order::End(ending) => {
-                    if matches!(ending, Ending::Recovered) {
-                        Box::pin(self.counter().protect_replaced()).await?;
+            let triage = Box::pin(self.examine()).await?;
+            self.file.journal.add_triage(&triage);
+            self.report.triage = Some(triage.clone());
+            match next_stage(&triage, &self.file.journal, self.last_change.elapsed()) {
+                Stage::Done => return Box::pin(self.finish(&triage)).await,
+                Stage::Streams(work) if self.stream_plans < MAX_STREAM_PLANS => {
+                    self.stream_plans += 1;
+                    let mut repairs = StreamRepairs {
+                        arguments: self.arguments,
+                        operator: &self.operator,
+                        file: &mut self.file,
+                        report: &mut self.report,
+                        triage: &triage,
+                    };
+                    if self.arguments.dry_run {
+                        return Box::pin(repairs.preview(&work)).await;
                     }
-                    return self.end(ending);
+                    Box::pin(repairs.carry_out(&work)).await?;
+                    self.last_change = Instant::now();
                 }
+                Stage::Servers(_) | Stage::Accept(_) | Stage::Wait(_) if self.arguments.dry_run => {
+                    self.operator.tell(&triage_text(&triage, ui::detail()))?;
+                    return Ok(Conclusion::new(
+                        &triage.findings,
+                        &self.arguments.allow.allowances(),
+                    )
+                    .exit());
+                }
+                Stage::Servers(steps) => Box::pin(self.repair_servers(&triage, steps)).await?,
+                Stage::Accept(acceptance) => Box::pin(self.accept(acceptance)).await?,
+                Stage::Wait(remaining) => self.wait(remaining).await?,
+                Stage::Streams(_) | Stage::Undecided => return Err(self.give_up(&triage)),
+            }
+        }
+    }
+
+    /// A person can start servers if none responds, and can have declared a running server lost.
+    async fn examine(&mut self) -> Result<Triage, Failure> {
+        loop {
+            let knowledge = Knowledge::of(self.arguments).with(&self.file.journal);
+            let failure = match self
+                .operator
+                .unless_stopped(examine(self.arguments, knowledge))
+                .await
+            {
+                Ok(triage) => return Ok(triage),
+                Err(failure) => failure,
             };
-            order = self.recovery.next(event, began.elapsed());
-
-            let triage = self.recovery.triage.as_ref();
-            if JournalFile::exists() || triage.is_some_and(|triage| !triage.is_final()) {
-                self.file.save(&self.recovery.journal)?;
-            }
-            for notice in std::mem::take(&mut self.recovery.notices) {
-                self.show(notice)?;
+            let declared_lost = &mut self.file.journal.declared_lost;
+            if failure.exit == Exit::Usage && !declared_lost.is_empty() {
+                declared_lost.clear();
+                ui::status(&format!("warning: {failure}"));
+            } else if failure.exit == Exit::NotReady
+                && self.operator.is_present
+                && !self.arguments.dry_run
+            {
+                self.operator.tell(&format!("\n{failure}."))?;
+                if self.operator.await_completion(None).await? == Reply::Stop {
+                    return Err(stopped());
+                }
+                self.last_change = Instant::now();
+            } else {
+                return Err(failure);
             }
         }
     }
 
-    async fn examine(&self) -> Result<Event, Failure> {
-        let knowledge = Knowledge::of(self.arguments).with(&self.recovery.journal);
-        match self
-            .operator
-            .unless_stopped(examine(self.arguments, knowledge))
-            .await
-        {
-            Ok(triage) => Ok(Event::Examined(Box::new(triage))),
-            Err(failure) if failure.exit == Exit::NotReady => {
-                Ok(Event::Unreachable(failure.to_string()))
-            }
-            Err(failure) if failure.exit == Exit::Usage => Ok(Event::Rejected(failure.to_string())),
-            Err(failure) => Err(failure),
+    async fn repair_servers(&mut self, triage: &Triage, steps: Vec<Step>) -> Result<(), Failure> {
+        let purposes: Vec<_> = steps
+            .iter()
+            .map(|step| (step.action, step.node.clone()))
+            .collect();
+        let is_new = purposes != self.last_steps;
+        self.last_steps = purposes;
+        if is_new {
+            self.operator
+                .tell(&format!("\n{}", situation_text(triage, ui::detail())))?;
         }
-    }
-
-    async fn perform(&self, step: &Step) -> Result<Completion, Failure> {
-        let runner = Runner {
+        let mut repairs = ServerRepairs {
             arguments: self.arguments,
             operator: &self.operator,
-            patience: Duration::from_secs(step.repeat_seconds),
+            file: &mut self.file,
+            unchanged: self.last_change.elapsed(),
         };
-        match &step.task {
-            Some(Task::Run(invocation)) => runner.run(invocation).await,
-            Some(Task::Request(request)) => runner.send(request).await,
-            Some(Task::AwaitCopy(_) | Task::Accept(_)) | None => {
-                Ok(Completion::Failed(String::from("the step has no command")))
+        match repairs.follow(steps).await? {
+            Progress::Waiting(remaining) => return self.wait(remaining).await,
+            Progress::Undecided => return Err(self.give_up(triage)),
+            // A person who is asked again can change something.
+            Progress::Answered => self.fruitless_plans = 0,
+            Progress::Changed if is_new => self.fruitless_plans = 0,
+            Progress::Changed | Progress::Failed => self.fruitless_plans += 1,
+        }
+        if self.fruitless_plans >= MAX_FRUITLESS_PLANS {
+            let reason = format!(
+                "{MAX_FRUITLESS_PLANS} plans in a row have changed nothing; read the lines above"
+            );
+            return Err(Failure::new(Exit::Failed, reason));
+        }
+        self.last_change = Instant::now();
+        self.operator.pause(TRIAGE_PAUSE).await
+    }
+
+    async fn wait(&self, remaining: Duration) -> Result<(), Failure> {
+        ui::status(&format!(
+            "waiting for the servers, for up to {} s more",
+            remaining.as_secs()
+        ));
+        self.operator.pause(TRIAGE_PAUSE).await
+    }
+
+    /// Records what the plan has called gone or repeated, so that later triages are quiet.
+    async fn accept(&mut self, acceptance: Acceptance) -> Result<(), Failure> {
+        let Knowledge { backups, .. } = Knowledge::of(self.arguments).with(&self.file.journal);
+        let names: Vec<_> = acceptance
+            .names
+            .iter()
+            .flat_map(|name| Pattern::new(name))
+            .collect();
+        if let Some(sources) =
+            Sources::new(&backups, &self.arguments.repo, true).filter(|_| !names.is_empty())
+        {
+            let recording = async {
+                let (system, logins) = connect(self.arguments).await?;
+                let target = Target::System(SystemTarget { system, logins });
+                record(&target, sources, &mut Recorder::new(&names, &backups)).await
+            };
+            self.operator.unless_stopped(recording).await?;
+        }
+        let journal = &mut self.file.journal;
+        journal.accepted.extend(acceptance.dismissals);
+        for label in acceptance.labels {
+            journal.streams.entry(label).or_default().is_accepted = true;
+        }
+        self.file.save()
+    }
+
+    fn give_up(&self, triage: &Triage) -> Failure {
+        if let Err(failure) = self
+            .operator
+            .tell(&format!("\n{}", triage_text(triage, ui::detail())))
+        {
+            return failure;
+        }
+        let reason = "the recovery is not finished, because it needs time or your decision";
+        Failure::new(Exit::Inconclusive, reason)
+    }
+
+    async fn finish(&mut self, triage: &Triage) -> Outcome {
+        if JournalFile::exists() && !self.arguments.dry_run {
+            // No count needs the replaced streams any more.
+            let mut directories = std::mem::take(&mut self.file.journal.saved_streams);
+            directories.retain(|directory| directory.is_dir());
+            if !directories.is_empty() {
+                let replaced = ReplacedStreams::for_repositories(&self.arguments.repo).await?;
+                replaced.protect(directories.iter_mut().collect()).await?;
             }
-        }
-    }
-
-    fn counter(&self) -> Counter<'_> {
-        Counter::new(self.arguments, &self.recovery.journal, self.file.began_at)
-    }
-
-    async fn count(&self, streams: &[StreamTriage]) -> Result<Counts, Failure> {
-        if streams.is_empty() {
-            return Ok(Counts::new());
-        }
-        let counter = self.counter();
-        self.operator
-            .unless_stopped(counter.count_all(streams))
-            .await
-    }
-
-    fn show(&self, notice: Notice) -> Result<(), Failure> {
-        match notice {
-            Notice::Situation => {
-                self.print_triage(|triage| situation_text(triage, ui::detail()))?
-            }
-            Notice::Step(step) => self.operator.tell(&format!("\n{}", step_text(&step)))?,
-            Notice::Counts => self
-                .operator
-                .tell(&format!("\n{}", tally_text(&rows_of(&self.recovery))))?,
-            Notice::NoServer(reason) => self.operator.tell(&format!("\n{reason}."))?,
-            Notice::Waiting(time) => ui::status(&format!(
-                "waiting for the servers, for up to {} s more",
-                time.as_secs()
-            )),
-            Notice::Warning(text) => ui::status(&format!("warning: {text}")),
-        }
-        Ok(())
-    }
-
-    fn print_triage(&self, format: impl Fn(&Triage) -> String) -> Result<(), Failure> {
-        if let Some(triage) = &self.recovery.triage {
-            self.operator.tell(&format!("\n{}", format(triage)))?;
-        }
-        Ok(())
-    }
-
-    fn end(&self, ending: Ending) -> Outcome {
-        let (exit, reason) = match ending {
-            Ending::Recovered => return self.finish(),
-            Ending::Incomplete => (
-                Exit::Incomplete,
-                self.leave_open("something is still missing")?,
-            ),
-            Ending::Uncounted => (
-                Exit::Inconclusive,
-                self.leave_open("a stream could not be counted")?,
-            ),
-            Ending::Undecided => (Exit::Inconclusive, self.give_up(steps_text)?),
-            // The counts can have changed since the situation was shown.
-            Ending::OutOfTime => (
-                Exit::Inconclusive,
-                self.give_up(|triage| triage_text(triage, ui::detail()))?,
-            ),
-            Ending::Fruitless(plans) => (
-                Exit::Failed,
-                format!("{plans} plans in a row have changed nothing; read the lines above"),
-            ),
-            Ending::StepFailed(reason) => (Exit::Failed, reason),
-            Ending::Stopped => (Exit::Failed, String::from("stopped at this step")),
-            Ending::NeedsTerminal => (
-                Exit::Failed,
-                String::from("this step needs a person, so it needs a terminal"),
-            ),
-            Ending::Unreachable(reason) => (Exit::NotReady, reason),
-            Ending::Rejected(reason) => (Exit::Usage, reason),
-        };
-        Err(Failure::new(exit, reason))
-    }
-
-    fn finish(&self) -> Outcome {
-        if JournalFile::exists() {
-            self.print_triage(|triage| recovery_text(&self.recovery, triage, self.file.elapsed()))?;
-        } else if let Some(triage) = &self.recovery.triage {
+            let text = self
+                .report
+                .text(&self.file.journal, triage, self.file.elapsed());
+            self.operator.tell(&format!("\n{text}"))?;
+            JournalFile::remove()?;
+        } else {
             self.operator.tell(&brief_triage_text(triage))?;
         }
-        JournalFile::remove()?;
-        let findings = self.recovery.triage.as_ref().map(|triage| &triage.findings);
-        match findings.map(|findings| Conclusion::new(findings, &self.recovery.allowances).exit()) {
-            None | Some(Exit::Done) => Ok(Exit::Done),
-            Some(exit) => Err(Failure::new(
+
+        let allowances = self.arguments.allow.allowances();
+        let exit = Conclusion::new(&triage.findings, &allowances).exit();
+        if exit != Exit::Done {
+            self.report.counts.clear();
+            return Err(Failure::new(
                 exit,
                 "a check that could reveal a loss has not run",
-            )),
+            ));
         }
-    }
-
-    /// At a terminal, the question has shown the counts. Returns the text of the error.
-    fn leave_open(&self, reason: &str) -> Result<String, Failure> {
-        if self.operator.is_present {
-            return Ok(reason.to_owned());
-        }
-        self.show(Notice::Counts)?;
-        Ok(format!(
-            "{reason}, and only a person at a terminal can accept that"
-        ))
-    }
-
-    /// Prints the remaining work, and returns the text of the error.
-    fn give_up(&self, format: impl Fn(&Triage) -> String) -> Result<String, Failure> {
-        self.print_triage(format)?;
-        let decision = if self.operator.is_present {
-            "your decision"
-        } else {
-            "a decision at a terminal"
-        };
-        Ok(format!(
-            "the recovery is not finished, because it needs time or {decision}"
-        ))
+        Ok(Conclusion::new(&self.report.all_findings(&self.file.journal), &allowances).exit())
     }
 }

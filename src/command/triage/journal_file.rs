@@ -1,7 +1,7 @@
 //! The file in the current directory that keeps the journal of a recovery across interruptions.
 
 use std::io::{ErrorKind, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -16,10 +16,10 @@ use lifeboat_archive::internal::model::decode_text;
 use lifeboat_engine::internal::triage::recovery::Journal;
 
 pub(super) const FILE: &str = "lifeboat-recovery.json";
-/// Version 2 added what a tally needs.
-const VERSION: u64 = 2;
+/// Version 2 added the backups of each stream, and version 3 the state of its repair.
+const VERSION: u64 = 3;
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct JournalFile {
     version: u64,
     /// The options that lead to the system account.
@@ -56,7 +56,7 @@ impl JournalFile {
             ));
         }
 
-        let file: Self = serde_json::from_str(&text).map_err(|error| unreadable(&error))?;
+        let mut file: Self = serde_json::from_str(&text).map_err(|error| unreadable(&error))?;
         if file.system != arguments.connect.words() {
             let reason = format!(
                 "it belongs to the recovery with the options `{}`",
@@ -64,18 +64,21 @@ impl JournalFile {
             );
             return Err(invalid(Exit::Refused, reason));
         }
-        let restore = file.journal.running_restore.as_ref();
-        let command = restore.map(|restore| restore.arguments.first());
-        if command.is_some_and(|word| word.is_none_or(|word| word != "restore")) {
-            return Err(invalid(
-                Exit::Usage,
-                String::from("running_restore is no restore"),
-            ));
-        }
-        Ok(Some(Self {
-            version: VERSION,
-            ..file
-        }))
+        file.migrate(&document);
+        Ok(Some(file))
+    }
+
+    /// Takes over what versions 1 and 2 have in other fields. Their unfinished restore can be that of a salvage.
+    fn migrate(&mut self, document: &serde_json::Value) {
+        self.version = VERSION;
+        let restored = document["running_restore"]["arguments"][2].as_str();
+        let directory = restored.map(PathBuf::from).filter(|path| path.is_dir());
+        self.journal.backups.extend(directory);
+        let records = document["streams"].as_object().into_iter().flatten();
+        let without_quorum = records.filter(|(_, record)| record["has_lost_quorum"] == true);
+        self.journal
+            .without_quorum
+            .extend(without_quorum.map(|(label, _)| label.clone()));
     }
 
     pub(super) fn begin(arguments: &Arguments) -> Self {
@@ -91,11 +94,7 @@ impl JournalFile {
         Path::new(FILE).exists()
     }
 
-    pub(super) fn save(&mut self, journal: &Journal) -> Result<(), Failure> {
-        if Self::exists() && self.journal == *journal {
-            return Ok(());
-        }
-        self.journal.clone_from(journal);
+    pub(super) fn save(&self) -> Result<(), Failure> {
         let mut file = temp_file_next_to(Path::new(FILE))?;
         file.write_all(&serde_json::to_vec_pretty(self)?)?;
         file.as_file().sync_all()?;

@@ -1,10 +1,14 @@
 //! `triage`: says what to do after a failure. With `--apply`, it does that.
 
 pub(super) mod apply;
-mod counter;
+mod consumer_repairs;
+mod counts;
 mod examine;
 mod journal_file;
 mod operator;
+mod saved_backups;
+mod server_steps;
+mod stream_repairs;
 mod tasks;
 
 use serde_json::json;

@@ -7,23 +7,38 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
 use lifeboat_wait::pause_for;
 
+use crate::cli::Triage as Arguments;
 use crate::command::{Failure, interruption, unless};
 use crate::exit::Exit;
 use crate::ui;
 use lifeboat_engine::internal::triage::Step;
-use lifeboat_engine::internal::triage::recovery::Reply;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Reply {
+    Yes,
+    /// The index of an answer.
+    Answer(usize),
+    /// These servers will never return with their disks.
+    Lost(Vec<String>),
+    LookAgain,
+    Skip,
+    Stop,
+}
 
 pub(super) struct Operator {
     pub(super) is_present: bool,
+    /// Whether `--yes` answers the questions that need no work of a person.
+    pub(super) has_agreed: bool,
     /// Whether standard output is reserved for the result.
     pub(super) wants_json: bool,
     stop: Shared<BoxFuture<'static, ()>>,
 }
 
 impl Operator {
-    pub(super) fn new(wants_json: bool) -> Self {
+    pub(super) fn new(arguments: &Arguments) -> Self {
         Self {
-            wants_json,
+            wants_json: arguments.json,
+            has_agreed: arguments.yes,
             is_present: ui::is_interactive(),
             stop: interruption().boxed().shared(),
         }
@@ -58,6 +73,12 @@ impl Operator {
         question: &str,
         choose: impl Fn(&str) -> Option<Reply>,
     ) -> Result<Reply, Failure> {
+        if !self.is_present {
+            return Err(Failure::new(
+                Exit::Failed,
+                "this step needs a person, so it needs a terminal",
+            ));
+        }
         loop {
             let text = question.to_owned();
             let asking = async { Ok(lifeboat_wait::spawn_blocking(move || ui::ask(&text)).await?) };
@@ -72,9 +93,30 @@ impl Operator {
         }
     }
 
-    pub(super) async fn allow(&self) -> Result<Reply, Failure> {
-        self.ask("Carry out this destructive step? [y/n]", yes)
-            .await
+    /// Fails unless the user agrees to something that changes data, such as `this plan`.
+    pub(super) async fn get_agreement(&self, subject: &str) -> Result<(), Failure> {
+        if self.has_agreed {
+            return Ok(());
+        } else if !self.is_present {
+            return Err(Failure::new(
+                Exit::Failed,
+                format!("{subject} needs a terminal, or --yes"),
+            ));
+        }
+        match self
+            .ask(&format!("Carry out {subject}? [y/n]"), yes)
+            .await?
+        {
+            Reply::Yes => Ok(()),
+            Reply::Answer(_) | Reply::Lost(_) | Reply::LookAgain | Reply::Skip | Reply::Stop => {
+                Err(stopped())
+            }
+        }
+    }
+
+    /// Is ready when the user interrupts the recovery.
+    pub(super) fn stop(&self) -> BoxFuture<'static, ()> {
+        self.stop.clone().boxed()
     }
 
     /// A step can have to make a `directory`.
@@ -133,4 +175,8 @@ impl Operator {
 
 fn yes(answer: &str) -> Option<Reply> {
     matches!(answer, "y" | "Y" | "yes").then_some(Reply::Yes)
+}
+
+pub(super) fn stopped() -> Failure {
+    Failure::new(Exit::Failed, "stopped at this step")
 }

@@ -14,6 +14,7 @@ use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::packed::check_unpacked;
 use super::source_positions;
+use super::source_positions::SourcePositions;
 use crate::block_archive::check_keys;
 use crate::files;
 use crate::{
@@ -40,6 +41,8 @@ pub struct BackupFiles {
     pub manifest: Option<Manifest>,
     /// The consumers that were saved beside the archive.
     pub saved_consumers: Vec<SavedConsumer>,
+    /// Set if a merge has changed the positions of the sources that the directory records.
+    pub changed_positions: Option<SourcePositions>,
     /// The defects found so far.
     pub defects: Vec<Defect>,
 }

@@ -18,7 +18,7 @@ pub use super::manifest::{BackupMethod, Manifest, mark_replaced, set_saved_confi
 pub use super::messages::{MessageFilter, ReadSummary, read_messages};
 pub use super::notes::read_notes;
 pub use super::of_drill::{find_backup_of_drill, mark_directory_of_drill};
-pub use super::replace_messages::replace_messages;
+pub use super::replace_messages::{replace_messages, write_changed};
 pub use super::resumption::{ResumedConsumer, Resumption, describe_repeated_deliveries};
 pub use super::rewrite_source::{RewriteOptions, RewriteSource, is_mirror, raise_size_limit};
 pub use super::salvage::{

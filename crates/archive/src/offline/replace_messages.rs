@@ -1,4 +1,4 @@
-//! Writes a backup again with other messages: without those that an earlier backup has, or with them.
+//! Writes a backup again with other messages: without those that an earlier backup has, or with those of other sources.
 
 use std::fs::File;
 use std::io::BufWriter;
@@ -34,9 +34,34 @@ pub fn replace_messages(
     taken_at: OffsetDateTime,
     target: &Path,
 ) -> Result<Manifest> {
-    let original = backup.manifest.as_ref();
-    let original = original.ok_or_else(|| backup.not_a_backup())?;
-    let mut source = open_source(backup, messages, live)?;
+    if backup.manifest.is_none() {
+        return Err(backup.not_a_backup());
+    }
+    let source = open_source(backup, messages, live)?;
+    write_backup(backup, source, taken_at, target)
+}
+
+/// Writes a backup whose messages, consumers and last sequence are those of a changed `scan`. Its archive can have a supplement.
+///
+/// # Errors
+/// Fails if the target exists, or the archive is damaged. The target is not created then.
+pub fn write_changed(
+    backup: &BackupFiles,
+    scan: Scan,
+    taken_at: OffsetDateTime,
+    target: &Path,
+) -> Result<Manifest> {
+    let format = format_of(backup);
+    let source = RewriteSource::new(backup, Scan { format, ..scan }, &unchanged(format), None)?;
+    write_backup(backup, source, taken_at, target)
+}
+
+fn write_backup(
+    backup: &BackupFiles,
+    mut source: RewriteSource,
+    taken_at: OffsetDateTime,
+    target: &Path,
+) -> Result<Manifest> {
     source.made_at_ns = i64::try_from(taken_at.unix_timestamp_nanos()).unwrap_or(0);
     let staging = Staging::create(target)?;
     let path = BackupLayout::at(staging.path()).archive(source.scan.format);
@@ -63,23 +88,30 @@ pub fn replace_messages(
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, &staging)?);
         let (scan, config) = (&source.scan, &source.meta.config);
-        notes.extend(describe_repeated_deliveries(messages, scan, config, saved)?);
+        notes.extend(describe_repeated_deliveries(
+            &source.archive,
+            scan,
+            config,
+            saved,
+        )?);
     }
     let mut manifest = Manifest {
         last_sequence: source.state.last_seq,
         metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
         saved_consumers_sha256,
-        missing_consumers: original.missing_consumers.clone(),
-        stream_created: original.stream_created.clone(),
-        consumers_created: original.consumers_created.clone(),
-        without_consumers: original.without_consumers,
-        missing: original.missing.clone(),
-        server: original.server.clone(),
         taken_at: time_text(Some(source.made_at_ns)),
         notes: Some(notes),
         origin: backup.origin(),
         ..Manifest::for_archive(&source.meta.name, &source.scan, bytes, sha256)
     };
+    if let Some(original) = backup.manifest.clone() {
+        manifest.missing_consumers = original.missing_consumers;
+        manifest.stream_created = original.stream_created;
+        manifest.consumers_created = original.consumers_created;
+        manifest.without_consumers = original.without_consumers;
+        manifest.missing = original.missing;
+        manifest.server = original.server;
+    }
     manifest.write(&staging)?;
     staging.commit(None)?;
     Ok(manifest)
@@ -92,12 +124,7 @@ fn open_source(
 ) -> Result<RewriteSource> {
     let mut assessment = assess(backup, Level::Checksums, None)?;
     assessment.defects.check()?;
-    // Every server restores a block archive, except for a stream with memory storage.
-    let config = backup.config().map(StreamConfig::of);
-    let format = match config.is_some_and(StreamConfig::is_in_memory) {
-        true => ArchiveFormat::Message,
-        false => ArchiveFormat::Block,
-    };
+    let format = format_of(backup);
     // Of the totals, a block archive has only the last time. That saves reading all messages twice.
     let last_time = backup
         .state()
@@ -117,11 +144,24 @@ fn open_source(
         archive: Some(messages.clone()),
         ..backup.clone()
     };
-    let options = RewriteOptions {
+    RewriteSource::new(&files, scan, &unchanged(format), None)
+}
+
+/// Every server restores a block archive, except for a stream with memory storage.
+fn format_of(backup: &BackupFiles) -> ArchiveFormat {
+    let config = backup.config().map(StreamConfig::of);
+    if config.is_some_and(StreamConfig::is_in_memory) {
+        ArchiveFormat::Message
+    } else {
+        ArchiveFormat::Block
+    }
+}
+
+fn unchanged(format: ArchiveFormat) -> RewriteOptions {
+    RewriteOptions {
         format,
         rename: None,
         config: None,
         file_storage: false,
-    };
-    RewriteSource::new(&files, scan, &options, None)
+    }
 }

@@ -47,6 +47,9 @@ impl BackupFiles {
     /// # Errors
     /// Fails if the file is damaged or can't be read.
     pub fn source_positions(&self) -> Result<SourcePositions> {
+        if let Some(positions) = &self.changed_positions {
+            return Ok(positions.clone());
+        }
         let Some(directory) = self.metadata.as_ref().and(self.archive_path.parent()) else {
             return Ok(SourcePositions::default());
         };

@@ -43,6 +43,16 @@ pub struct BackupContent {
 }
 
 impl BackupContent {
+    /// Returns the point before each open incident that has cost messages.
+    pub(crate) fn points_before_losses(&self) -> impl Iterator<Item = &Backup> {
+        let points = self.earlier.iter().map(|(point, _)| point);
+        points.filter(|point| {
+            self.recorded_losses
+                .get(&point.taken_at)
+                .is_some_and(|loss| loss.messages.is_some())
+        })
+    }
+
     /// Adds an older backup or point, with those before it. They can be from another place, so their times can interleave.
     pub(super) fn add_earlier(&mut self, backup: Backup, older: Self) {
         let saved = older.baseline.sighting();

@@ -18,6 +18,10 @@ pub use super::plan::plan_stream::{plan_restore, plan_stream};
 pub use super::plan::restore_plan::{Action, ExistingStream, RestorePlan};
 pub use super::plan::surviving_upstreams::find_misfits;
 pub use super::plan::target_account::TargetAccount;
+pub use super::recovery::{
+    Bounds, Change, Forecast, LossSource, RecoveryPlan, RecoveryProgress, RecoveryRequest,
+    StreamLoss, SystemStream,
+};
 pub use super::republish::{
     BucketKind, RepublishOptions, RepublishSummary, Undo, ValueCounts, republish,
 };
@@ -36,8 +40,8 @@ pub use super::save::changes::limits::{Excess, RoundLimits};
 pub use super::save::changes::losses::Loss;
 pub use super::stream_backup::StreamBackup;
 pub use super::tally::{
-    AccountTally, Beginning, Count, Lack, Republication, SavedSource, SavedStreams, SourceKind,
-    Tally, TallyRequest,
+    AccountTally, Beginning, Count, Lack, Relatives, Republication, SavedSource, SourceKind, Tally,
+    TallyRequest,
 };
 pub use super::{
     AccountOptions, AccountProgress, BackupError, BackupOptions, BackupSummary, Progress,

@@ -7,6 +7,7 @@
 mod compare;
 mod consumer_restore;
 mod plan;
+mod recovery;
 mod republish;
 mod restore;
 mod save;
@@ -17,6 +18,7 @@ mod account_progress;
 mod blocking;
 mod delete_stream;
 mod error;
+mod family;
 mod newer;
 mod options;
 mod overrides;
@@ -59,4 +61,6 @@ pub(crate) use restore_job::{Stop, run_until};
 pub(crate) use restore_marker::has_marker;
 pub(crate) use save::backup_account::back_up_accounts;
 pub(crate) use save::backup_stream::now;
-pub(crate) use subject_guard::{placeholder_of, withdrawn_subjects};
+pub(crate) use subject_guard::{
+    is_withdrawn, placeholder_of, restore_subjects, withdrawn_subjects,
+};

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use futures_util::future::BoxFuture;
 
 use super::error::Result;
+use super::family::Family;
 use super::overrides::Overrides;
 use crate::jetstream::{Connection, RestoreTuning, SnapshotOptions};
 use lifeboat_archive::internal::model::NameFilter;
@@ -96,6 +97,8 @@ pub struct KeepNewer {
     pub(crate) back_up: BackUp,
     /// The one consumer that a replacement takes from its backup, in place of the messages.
     pub(crate) only_consumer: Option<String>,
+    /// Set by a recovery, which has predicted the merge itself.
+    pub(crate) family: Option<Family>,
 }
 
 /// Backs a stream up to a directory, and returns what that lacks.

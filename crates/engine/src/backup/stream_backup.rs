@@ -12,7 +12,9 @@ use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::{
     Assessment, BackupFiles, Resumption, assess, assess_scan,
 };
-use lifeboat_archive::internal::{Archive, ArchiveError, Consumer, DefectKind, Level, Scan};
+use lifeboat_archive::internal::{
+    Archive, ArchiveError, Consumer, DefectKind, Level, MessageTotals, Scan, Sequences,
+};
 
 /// A verified backup.
 #[derive(Debug, Clone)]
@@ -39,8 +41,12 @@ impl StreamBackup {
     /// - [`BackupError::Archive`] if the archive is damaged.
     pub async fn open(path: &Path) -> Result<Self> {
         let path = path.to_owned();
-        let assess = |files: &BackupFiles| Ok(assess(files, Level::Content, None)?);
-        run_blocking(move || Self::read(&path, assess)).await?
+        run_blocking(move || Self::open_now(&path)).await?
+    }
+
+    /// Like [`Self::open`], in a thread that may block.
+    pub(crate) fn open_now(path: &Path) -> Result<Self> {
+        Self::read(path, |files| Ok(assess(files, Level::Content, None)?))
     }
 
     /// Like [`Self::open`], for a backup that is only compared. Its records have checksums, so the file is not hashed.
@@ -119,6 +125,27 @@ impl StreamBackup {
         let config = self.config()?;
         let resumption = Resumption::read(&self.archive, &self.scan, config, consumers, reports)?;
         Ok(resumption.into_consumers(true))
+    }
+
+    /// Makes the scan describe these messages of the archive and its supplement, and the current consumers.
+    pub(crate) fn set_messages(&mut self, live: Sequences, last_sequence: u64) -> Result<()> {
+        let mut totals = MessageTotals::default();
+        self.archive.messages(Some(&live), &mut |message| {
+            totals.add(message);
+            Ok(())
+        })?;
+        let scan = &mut self.scan;
+        if last_sequence < scan.last_sequence {
+            scan.indexed_sequence = last_sequence;
+        }
+        scan.live = live;
+        scan.last_sequence = last_sequence;
+        scan.indexed_sequence = scan.indexed_sequence.max(last_sequence);
+        scan.last_time_ns = totals.last_time_ns.max(scan.last_time_ns);
+        scan.totals = Some(totals);
+        scan.consumers.clone_from(&self.consumers);
+        self.files.archive = Some(self.archive.clone());
+        Ok(())
     }
 
     /// Returns the name of the stream.

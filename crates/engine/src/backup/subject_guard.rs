@@ -28,6 +28,9 @@ const KEY: &str = "lifeboat-replacing";
 /// The metadata key for all sources of a stream, while some are withdrawn.
 const SOURCES_KEY: &str = "lifeboat-sources";
 
+/// The metadata key for the `duplicate_window` of such a stream. Servers give a default to a stream without sources.
+const WINDOW_KEY: &str = "lifeboat-duplicate-window";
+
 /// The metadata key of a placeholder for the directories in which the stream is saved.
 const SAVED_KEY: &str = "lifeboat-saved-to";
 
@@ -87,6 +90,9 @@ impl<'a> SubjectGuard<'a> {
             return Ok(guard);
         }
         let mut config = guard.config.clone();
+        // Sources that a recovery has detached would begin again at once.
+        let running = StreamConfig::of(&info.config).sources();
+        withdraw_sources(&mut config, |source| !running.contains(source));
         withdraw_subjects(&mut config, stream);
         let config = Value::Object(config);
         if let Err(error) = connection.update_stream(stream, &config).await {
@@ -154,14 +160,10 @@ impl<'a> SubjectGuard<'a> {
         &self,
         is_withdrawn: impl Fn(&Value) -> bool,
     ) -> Result<()> {
-        let sources = StreamConfig::of(&self.config).sources();
-        if !sources.iter().any(&is_withdrawn) {
+        let mut config = self.config.clone();
+        if !withdraw_sources(&mut config, is_withdrawn) {
             return Ok(());
         }
-        let others = sources.iter().filter(|source| !is_withdrawn(source));
-        let mut config = self.config.clone();
-        config.insert(String::from("sources"), others.cloned().collect());
-        set_metadata(&mut config, SOURCES_KEY, &json!(sources).to_string());
         // A stream with neither sources nor subjects would get its name as a subject.
         withdraw_subjects(&mut config, self.stream);
 
@@ -227,6 +229,57 @@ impl<'a> SubjectGuard<'a> {
     }
 }
 
+/// Stops some sources of a running stream until it is replaced. It keeps its subjects.
+pub(super) async fn detach_sources(
+    connection: &Connection,
+    stream: &str,
+    is_detached: impl Fn(&Value) -> bool,
+) -> Result<()> {
+    let failed = || BackupError::request(format!("detaching the sources of {stream}"));
+    let info = connection.leader_info(stream).await.map_err(failed())?;
+    let mut config = info.config.as_object().cloned().unwrap_or_default();
+    if !withdraw_sources(&mut config, is_detached) {
+        return Ok(());
+    }
+    // A stream with neither sources nor subjects would get its name as a subject.
+    let settings = StreamConfig::of(&config);
+    if !settings.has_sources() && settings.subjects().next().is_none() {
+        withdraw_subjects(&mut config, stream);
+    }
+    let updated = connection
+        .update_stream(stream, &Value::Object(config))
+        .await;
+    updated.map(drop).map_err(failed())
+}
+
+/// Removes some sources from a configuration, and saves all of them in its metadata. Returns whether it had any of those.
+fn withdraw_sources(
+    config: &mut Map<String, Value>,
+    is_withdrawn: impl Fn(&Value) -> bool,
+) -> bool {
+    let sources = StreamConfig::of(config).sources().to_vec();
+    if !sources.iter().any(&is_withdrawn) {
+        return false;
+    }
+    if !has_withdrawn_sources(config.get("metadata")) {
+        set_metadata(config, SOURCES_KEY, &json!(sources).to_string());
+        let window = config.get("duplicate_window").and_then(Value::as_u64);
+        set_metadata(config, WINDOW_KEY, &window.unwrap_or(0).to_string());
+    }
+    let others = sources.into_iter().filter(|source| !is_withdrawn(source));
+    config.insert(String::from("sources"), others.collect());
+    true
+}
+
+fn has_withdrawn_sources(metadata: Option<&Value>) -> bool {
+    metadata.is_some_and(|metadata| metadata.get(SOURCES_KEY).is_some())
+}
+
+/// Whether a replacement has taken subjects or sources from a stream.
+pub(crate) fn is_withdrawn(config: &Value) -> bool {
+    withdrawn_subjects(config).is_some() || has_withdrawn_sources(config.get("metadata"))
+}
+
 /// Returns the directories that the configuration of a placeholder names.
 pub(super) fn saved_directories(placeholder: &Value) -> Vec<PathBuf> {
     let text = placeholder["metadata"][SAVED_KEY].as_str();
@@ -248,15 +301,18 @@ pub(super) fn withdraw_subjects(config: &mut Map<String, Value>, stream: &str) {
 }
 
 /// Reverts [`withdraw_subjects`], and the withdrawal of sources that can follow it.
-pub(super) fn restore_subjects(config: &mut Map<String, Value>) {
+pub(crate) fn restore_subjects(config: &mut Map<String, Value>) {
     let subjects = withdrawn_subjects(&Value::Object(config.clone()));
     if let Some(subjects) = subjects {
         config.insert(String::from("subjects"), subjects);
     }
-    if let Some(Value::Object(metadata)) = config.get_mut("metadata") {
-        metadata.remove(KEY);
-        let sources = metadata.remove(SOURCES_KEY);
-        let sources = sources.and_then(|text| serde_json::from_str(text.as_str()?).ok());
-        config.extend(sources.map(|sources| (String::from("sources"), sources)));
-    }
+    let Some(Value::Object(metadata)) = config.get_mut("metadata") else {
+        return;
+    };
+    metadata.remove(KEY);
+    let saved = [("sources", SOURCES_KEY), ("duplicate_window", WINDOW_KEY)].map(|(field, key)| {
+        let value = serde_json::from_str(metadata.remove(key)?.as_str()?).ok()?;
+        Some((field.to_owned(), value))
+    });
+    config.extend(saved.into_iter().flatten());
 }

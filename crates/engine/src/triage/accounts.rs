@@ -33,9 +33,7 @@ impl Draft<'_> {
     }
 
     pub(super) fn update_jwts(&mut self) {
-        if !self.restores_everything() {
-            self.push_saved_jwts();
-        }
+        self.push_saved_jwts();
         self.push_newer_jwts();
     }
 
@@ -91,7 +89,7 @@ impl Draft<'_> {
     }
 
     /// An older JWT can lack limits, imports and revocations.
-    fn push_newer_jwts(&mut self) {
+    pub(super) fn push_newer_jwts(&mut self) {
         let mut by_backup = BTreeMap::<_, (_, Vec<_>)>::new();
         for id in &self.situation.outdated {
             let name = self.situation.account_name(id);

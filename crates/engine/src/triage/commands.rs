@@ -77,6 +77,16 @@ impl<'a> Commands<'a> {
             .flat_map(|all| all.systems.iter().rev())
     }
 
+    pub(super) fn saved_logins(self) -> BTreeSet<LoginSource> {
+        let accounts = self
+            .systems()
+            .take(1)
+            .flat_map(|saved| saved.record.accounts.values());
+        accounts
+            .filter_map(|account| account.login.clone())
+            .collect()
+    }
+
     /// Whether a running stream can be a mirror or source of this one. The imports of an account can be unknown.
     pub(super) fn has_copy(self, key: &StreamKey) -> bool {
         let copies = self.situation.observed.last.streams.keys();

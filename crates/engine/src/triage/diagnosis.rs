@@ -27,7 +27,7 @@ use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::Difference;
-use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, placeholder_of, withdrawn_subjects};
+use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, is_withdrawn, placeholder_of};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, Quorum, SeenStream};
 use lifeboat_archive::internal::model::config::Storage;
@@ -155,10 +155,10 @@ impl Stream<'_> {
             })
     }
 
-    fn is_being_replaced(self) -> bool {
+    pub(super) fn is_being_replaced(self) -> bool {
         let streams = &self.situation.observed.last.streams;
         match streams.get(self.key) {
-            Some(seen) => withdrawn_subjects(&seen.info.config).is_some(),
+            Some(seen) => is_withdrawn(&seen.info.config),
             None => streams.contains_key(&StreamKey::new(
                 &self.key.account,
                 &placeholder_of(&self.key.name),

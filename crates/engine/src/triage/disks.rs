@@ -116,8 +116,7 @@ impl<'a> Draft<'a> {
             let out = self.directory("saved", self.situation.account_name(account));
             let includes: Vec<_> = keys.iter().flat_map(|key| include(&key.name)).collect();
             let backup = Invocation::new(&["backup", "account", &out], &includes);
-            let mut step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
-            step.output = Some(out.clone());
+            let step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
             backups.push((self.in_account(step, account, backup), out));
         }
         backups

@@ -1,24 +1,58 @@
-//! What a tally needs to know of a stream, beyond the result that a triage prints.
+//! What a recovery needs to know of a stream, beyond the result that a triage prints.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-
-use super::task::Invocation;
 
 #[derive(Debug, Clone, Default)]
 pub struct Evidence {
     pub account_id: String,
     /// Whether a responding server has the stream.
     pub(super) exists: bool,
-    pub(super) is_mirror: bool,
-    pub(super) has_copy: bool,
-    /// The `ACCOUNT/STREAM` of its upstream, if it is a mirror with messages that the upstream has lost.
-    pub(super) parted_upstream: Option<String>,
-    /// The backup that shows what it lacks, or can show that after a salvage.
-    pub(super) backup: Option<BackupPlace>,
-    /// The options with which a command reaches its account.
-    pub(super) login: Option<Invocation>,
+    pub(super) remedy: Remedy,
+    /// The last backup before each of its losses, the oldest first.
+    pub(super) backups: Vec<BackupPlace>,
+    /// The labels of its upstreams, by their names in the headers of its messages.
+    pub upstreams: BTreeMap<String, String>,
+    /// Whether it is in memory, and its servers can restore it only with file storage.
+    pub(super) leaves_memory: bool,
+    /// The names with which `lifeboat accept` records its losses.
+    pub(super) acceptances: Vec<String>,
+    /// The patterns of `--accept` for the losses that no place can record.
+    pub(super) dismissals: Vec<String>,
+}
+
+/// What a recovery can do for a stream.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) enum Remedy {
+    /// It is healthy, or needs the steps for its servers, or the user.
+    #[default]
+    None,
+    /// Its servers have to settle before anything is known.
+    Time,
+    /// Its backups have messages that it lacks.
+    Backups,
+    /// It has no backup, and a mirror has its earlier history.
+    Mirror,
+    /// It is a copy that does not follow its upstream.
+    Realignment,
+    /// Its replacement was interrupted.
+    Continuation,
+    Consumers(Vec<LostPosition>),
+    /// Its consumers have repeated their work, which nothing undoes.
+    Acceptance,
+    /// It is gone, and nothing has its messages.
+    Surrender,
+}
+
+/// A consumer that is gone, or behind its position in a backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostPosition {
+    pub consumer: String,
+    pub backup: BackupPlace,
+    /// Set if the consumer exists.
+    pub next_sequence: Option<u64>,
 }
 
 /// The backup of one stream.
@@ -28,16 +62,30 @@ pub struct BackupPlace {
     pub location: PathBuf,
     /// The value of `--at`, for a repository.
     pub at: Option<String>,
-    /// The arguments that name it in a command. The first is its directory, or the name of its stream.
-    pub(super) words: Vec<String>,
+    /// RFC 3339. Journals before version 3 lack it.
+    #[serde(default)]
+    pub(super) taken_at: String,
 }
 
 impl BackupPlace {
+    pub(super) fn of_directory(directory: PathBuf) -> Self {
+        Self {
+            location: directory,
+            at: None,
+            taken_at: String::new(),
+        }
+    }
+
     /// Names it for users.
     pub fn label(&self) -> PathBuf {
         match &self.at {
             Some(at) => format!("{} --at {at}", self.location.display()).into(),
             None => self.location.clone(),
         }
+    }
+
+    /// A repository has several names for one state of a stream.
+    pub(super) fn is_same_backup(&self, other: &Self) -> bool {
+        self.location == other.location && self.taken_at == other.taken_at
     }
 }

@@ -18,6 +18,8 @@ pub(super) enum Measure {
     RepairAccounts,
     /// Push the JWTs that only a backup has, or has in a newer version.
     UpdateJwts,
+    /// The same, also where a restore of the whole system would push them.
+    PushJwts,
     StopClients(Vec<StreamKey>),
     Copy(String),
     /// Turn copies of disks into backups for the next triage, which restores what the repair has lost.

@@ -4,7 +4,8 @@
 //! and no step deletes anything while a silent server is undeclared.
 //!
 //! `observe` collects a `situation`. `diagnosis` and `history` judge each stream, and `assessment` reduces all that to an
-//! `outage`. `plan` chooses the measures, and `wording` turns them into steps. `recovery` follows them for `--apply`.
+//! `outage`. `plan` chooses the measures, and `wording` turns them into steps. For `--apply`, `server_steps`
+//! keeps those for the servers, `remedies` says what each stream needs, and `recovery` decides what comes next.
 
 mod accidents;
 mod accounts;
@@ -36,10 +37,12 @@ mod problem;
 #[cfg(test)]
 mod recordings;
 pub mod recovery;
+mod remedies;
 mod restores;
 mod result;
 mod run;
 mod saved_copies;
+mod server_steps;
 mod servers;
 mod situation;
 mod steps;
@@ -51,8 +54,10 @@ mod unstarted;
 mod variables;
 mod wording;
 
-pub use evidence::{BackupPlace, Evidence};
+pub use evidence::{BackupPlace, Evidence, LostPosition};
 pub use options::TriageOptions;
-pub use result::{Action, Answer, Case, Condition, NodeState, Step, StreamTriage, Triage, Verdict};
+pub use result::{
+    Action, Answer, AnswerKind, Case, Condition, NodeState, Step, StreamTriage, Triage, Verdict,
+};
 pub use run::triage;
 pub use task::{Invocation, MetaRequest, Task};

@@ -10,7 +10,6 @@ use super::result::{Action, NodeState, Step};
 use super::situation::Situation;
 use super::task::Invocation;
 use crate::audit::{Backup, SavedSystem};
-use crate::backup::MESSAGE_ARCHIVES_SINCE;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::option_words;
 use lifeboat_archive::internal::model::group_by_upstreams;
@@ -50,7 +49,7 @@ impl Draft<'_> {
             // A number is that of the account's point, not of the system's.
             match commands
                 .system_of(&backup.path)
-                .filter(|_| at.parse::<u64>().is_err() && !self.leaves_memory(key))
+                .filter(|_| at.parse::<u64>().is_err() && !self.commands.leaves_memory(key))
             {
                 Some(saved) => by_system
                     .entry((&saved.location, at))
@@ -155,12 +154,12 @@ impl Draft<'_> {
             let reason = ". A copy can have messages that are in no other backup; `lifeboat republish` adds those after the restore.";
             let backups = self.backups_of(&copies, reason);
             // Servers up to 2.12 damage a mirror whose upstream has gone back.
-            let fallback = "copy the disks of its servers before you continue";
-            self.steps.extend(
-                backups
-                    .into_iter()
-                    .map(|(step, _)| step.with_fallback(fallback)),
-            );
+            for (mut step, _) in backups {
+                step.add_sentence(
+                    "If that fails, copy the disks of its servers before you continue.",
+                );
+                self.steps.push(step);
+            }
             for (_, step) in &mut restores {
                 step.add_sentence("If the output says that a copy is ahead, continue: the next plan deals with that.");
             }
@@ -226,7 +225,7 @@ impl Draft<'_> {
     /// Returns the words that name the backup of a single stream. The first is its directory or its name.
     pub(super) fn source_words(&self, key: &StreamKey, backup: &Backup) -> Vec<String> {
         let at = self.commands.moment_of(key, backup);
-        self.commands.place_of(key, backup, at).words
+        self.commands.words_of(key, backup, at)
     }
 
     /// The messages come back with new sequences, so the difference from the backup stays.
@@ -249,7 +248,7 @@ impl Draft<'_> {
     }
 
     fn restore_stream(&self, key: &StreamKey, backup: &Backup, at: &str) -> Step {
-        let mut words = self.commands.place_of(key, backup, at).words;
+        let mut words = self.commands.words_of(key, backup, at);
         words.extend(REPLACE.map(str::to_owned));
         if self.commands.has_copy(key) {
             words.extend(ALLOW_HARMED_COPIES.map(str::to_owned));
@@ -257,7 +256,7 @@ impl Draft<'_> {
         let mut step = self
             .step_for(Action::Restore, RESTORE, &[key])
             .repeated(WHILE_LEADERLESS);
-        if self.leaves_memory(key) {
+        if self.commands.leaves_memory(key) {
             words.extend(option_words("--set", "storage=file"));
             step.add_sentence("It gets file storage, because its servers would restore a stream in memory without the messages. Clients that declare it have to name that storage too.");
         }
@@ -271,17 +270,6 @@ impl Draft<'_> {
             &key.account,
             Invocation::new(&["restore", "stream"], &words),
         )
-    }
-
-    /// Whether a running stream is in memory, and its servers can't restore it there. A restore changes its storage only if asked to.
-    fn leaves_memory(&self, key: &StreamKey) -> bool {
-        let seen = self.situation.seen(key);
-        seen.is_some_and(|seen| seen.info.settings().is_in_memory())
-            && !self
-                .situation
-                .observed
-                .last
-                .has_replica_on(key, &MESSAGE_ARCHIVES_SINCE)
     }
 
     /// A mirror has to fit its upstream, so its restore can't keep its newer messages.

@@ -1,6 +1,6 @@
 //! The result of a triage. `docs/reference/formats.md` describes its JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
@@ -12,6 +12,7 @@ use crate::audit::Unchecked;
 use crate::survey::Quorum;
 use lifeboat_archive::internal::model::accident::Accident;
 use lifeboat_archive::internal::model::finding::Findings;
+use lifeboat_archive::internal::offline::LoginSource;
 
 /// What a system needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -182,6 +183,21 @@ pub struct Triage {
     /// What decides the exit code.
     #[serde(skip)]
     pub findings: Findings,
+    #[serde(skip)]
+    pub(super) server_steps: ServerSteps,
+    /// The logins with which the backups of the system were taken.
+    #[serde(skip)]
+    pub saved_logins: BTreeSet<LoginSource>,
+}
+
+/// The steps that a recovery follows one by one.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ServerSteps {
+    /// Whether the servers are in a state in which streams can be repaired.
+    pub(super) servers_work: bool,
+    /// They come before the repairs of streams.
+    pub(super) preparations: Vec<Step>,
+    pub(super) others: Vec<Step>,
 }
 
 impl Triage {
@@ -263,9 +279,6 @@ pub struct Step {
     /// The sentences of its text that concern only a person who types the commands.
     #[serde(skip)]
     pub(super) manual_sentences: Vec<String>,
-    /// What a person does instead if its command fails.
-    #[serde(skip)]
-    pub(super) fallback: Option<&'static str>,
 }
 
 /// One way to decide.
@@ -322,7 +335,6 @@ impl Step {
             output: None,
             is_output_compared: false,
             manual_sentences: Vec::new(),
-            fallback: None,
         }
     }
 
@@ -342,15 +354,9 @@ impl Step {
         self.manual_sentences.push(format!(" {sentence}"));
     }
 
-    /// Lets the plan continue after a failure, and a person do something else.
-    pub(super) fn with_fallback(mut self, fallback: &'static str) -> Self {
-        self.fallback = Some(fallback);
-        self.add_manual_sentence(&format!("If that fails, {fallback}."));
-        self
-    }
-
     /// Returns the step as `--apply` shows it.
-    pub(super) fn without_manual_sentences(mut self) -> Self {
+    #[must_use]
+    pub fn without_manual_sentences(mut self) -> Self {
         for sentence in std::mem::take(&mut self.manual_sentences) {
             self.text = self.text.replace(&sentence, "");
         }

@@ -11,6 +11,7 @@ use super::gaps::{close_accepted_gaps, find_unsaved_streams};
 use super::options::TriageOptions;
 use super::plan::plan;
 use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
+use super::server_steps::find_server_steps;
 use super::situation::Situation;
 use super::wording::word;
 use crate::audit::{Facts, Kind, SystemBackups, Unchecked, describe_hidden_obstacles};
@@ -40,7 +41,9 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
     let findings = diagnose(situation, options);
     let outage = assess(situation, &findings);
     let commands = Commands { situation, options };
-    let mut steps = word(commands, &findings, &plan(&outage));
+    let measures = plan(&outage);
+    let mut steps = word(commands, &findings, &measures);
+    let server_steps = find_server_steps(commands, &findings, &outage, &measures);
     let accidents = find_accidents(situation, &findings);
     let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
         account: situation.account_name(&key.account).clone(),
@@ -112,6 +115,8 @@ pub(super) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage
         streams,
         steps,
         unchecked,
+        server_steps,
+        saved_logins: commands.saved_logins(),
     }
 }
 

@@ -109,7 +109,7 @@ impl<'a> Stream<'a> {
         })
     }
 
-    fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {
+    pub(super) fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {
         let content = self.backups()?.contents.get(&self.key.name)?;
         let earlier = content.earlier.iter().find(|(one, _)| one == backup);
         Some(earlier.map_or(&content.baseline, |(_, baseline)| baseline))

@@ -1,6 +1,5 @@
 //! The command of a step, both as a line for a shell and as a task that `triage --apply` carries out.
 
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::jetstream::{Broadcast, quote};
@@ -25,7 +24,7 @@ pub enum Task {
 }
 
 /// A command of Lifeboat.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Invocation {
     pub arguments: Vec<String>,
     /// The variables of the environment that would override its login.
@@ -74,21 +73,6 @@ impl Invocation {
     /// Returns the line for a shell.
     pub fn line(&self) -> String {
         unset_prefix(&self.unset) + &line(&["lifeboat"], &self.arguments)
-    }
-
-    /// Returns the command that finishes this one after an interruption, if it restores streams. A new plan repeats the others.
-    pub fn continuation(&self) -> Option<Self> {
-        let [verb, kind, ..] = &self.arguments[..] else {
-            return None;
-        };
-        if verb != "restore" || kind == "consumer" || self.has_word("--only-jwts") {
-            return None;
-        }
-        let mut continuation = self.clone();
-        if !self.has_word("--if-exists") && !self.has_word("--resume") {
-            continuation.arguments.push(String::from("--resume"));
-        }
-        Some(continuation)
     }
 
     fn has_word(&self, word: &str) -> bool {

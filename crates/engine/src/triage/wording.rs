@@ -60,7 +60,8 @@ impl Draft<'_> {
                 self.advise(Action::MakeRoom, steps::RAISE_LIMITS, keys)
             }
             Measure::RepairAccounts => self.repair_accounts(),
-            Measure::UpdateJwts => self.update_jwts(),
+            Measure::UpdateJwts if self.restores_everything() => self.push_newer_jwts(),
+            Measure::UpdateJwts | Measure::PushJwts => self.update_jwts(),
             Measure::StopClients(keys) => {
                 self.advise(Action::StopClients, steps::STOP_CLIENTS, keys)
             }

@@ -35,14 +35,14 @@ MANUAL_STEPS = {
     r"Start one more .*?(?:cluster (?P<cluster>\w+).*)?, with an empty": "add-node",
     r"Start the cluster again": "rebuild-cluster",
 }
-# The questions whose first answer gets something back.
-REPAIRS = ("missing from", "earlier messages", "only the backup has", "positions")
+PLAN = "Carry out this plan?"
+UNDECIDED = 11
 
 
 class Kill(enum.Enum):
     """When the command is killed, with words of the question that precedes the kill."""
 
-    IN_RESTORE = "DESTRUCTIVE: Restore"
+    IN_RESTORE = PLAN
     AFTER_FIRST_ANSWER = ""
 
 
@@ -79,9 +79,26 @@ class Attendant(Operator):
                     was_killed = await self.attend(session)
                 finally:
                     self.log(session.output)
-                if not was_killed:
-                    assert await session.exit_code() == 0, session.output[-2000:]
-                    return
+                if was_killed:
+                    continue
+                code = await session.exit_code()
+            if code == HEALTHY or (code == INCOMPLETE and "Lost" in self.summary):
+                return
+            assert code == UNDECIDED and await self.settle(), session.output[-2000:]
+
+    async def settle(self) -> bool:
+        """Follows the last reports. Returns whether they had advice."""
+        reports = self.output.rsplit("\nservers: ", 1)[-1]
+        if re.search(
+            rf"^unknown +shop/{MIRROR}: .*create it again", reports, re.MULTILINE
+        ):
+            await self.replace_mirror()
+            return True
+        lines = re.findall(r"^unknown +(.*?): .*--accept", reports, re.MULTILINE)
+        options = [f" --accept {name}" for line in lines for name in line.split(", ")]
+        new = "".join(option for option in options if option not in self.triage)
+        self.triage += new
+        return bool(new)
 
     async def attend(self, session: Terminal) -> bool:
         """Returns whether it has killed the command."""
@@ -97,17 +114,12 @@ class Attendant(Operator):
 
     async def reply(self, question: str) -> str:
         last_line = question.splitlines()[-1]
-        if "destructive step?" in last_line:
-            if re.search("DESTRUCTIVE: (Restore|Publish)", question):
-                await self.witness.look()
+        if PLAN in last_line:
+            await self.witness.look()
+        if "Carry out" in last_line:
             return "y"
         if "Choose a number" in last_line:
-            has_remedy = "1: To stop" not in question
-            is_repair = has_remedy and any(words in question for words in REPAIRS)
-            is_repair |= self.needs_new_mirror(question)
-            if is_repair or "If nothing has changed" in question:
-                return "1"
-            return "2" if "2: To leave it" in question else "w"
+            return "1"
         if "`lost`" in last_line and (lost := self.undeclared(question)):
             self.declared.update(lost)
             return f"lost {' '.join(lost)}"
@@ -124,11 +136,6 @@ class Attendant(Operator):
         if named:
             return [node for node in lost if node in named]
         return [node for node in lost if node not in self.declared]
-
-    def needs_new_mirror(self, question: str) -> bool:
-        """Whether a question is about a report that asks to create the mirror again."""
-        is_named = re.search(rf"the report about .*shop/{MIRROR}\b", question)
-        return bool(is_named and "create it again" in self.report_about_mirror())
 
     def report_about_mirror(self) -> str:
         reports = re.findall(rf"^unknown +shop/{MIRROR}: .*", self.output, re.MULTILINE)
@@ -152,8 +159,6 @@ class Attendant(Operator):
             await shop.add_consumer(MIRROR, name)
 
     async def act(self, question: str) -> None:
-        if self.needs_new_mirror(question):
-            return await self.replace_mirror()
         if "Read the logs of the servers. If their disks are full" in question:
             self.actions.append("start-servers")
             return await self.start_servers()

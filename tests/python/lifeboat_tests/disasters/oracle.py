@@ -31,9 +31,7 @@ MIRROR_SECONDS = 60
 UNREAD_MIRROR = re.compile(rf"damaged snapshot of stream {MIRROR}: .* follows sequence")
 # What the output says of the jobs that a worker receives a second time.
 REPEAT_FIGURE = re.compile(rf"of shop/{QUEUE} will receive (\d+) finished")
-REPEAT_WARNING = re.compile(
-    r"jobs that are done|(what was|any|the) finished|finished jobs (can )?return"
-)
+REPEAT_WARNING = re.compile(r"can repeat up to|repeated already")
 
 
 class Oracle:

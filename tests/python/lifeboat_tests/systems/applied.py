@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 from lifeboat_tests.disasters.attendant import Kill
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.run import survive_with_apply
-from lifeboat_tests.readme import expect_shown
 from lifeboat_tests.systems.fixtures import fill, read_all
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.terminal import terminal
 
 APPLY = "lifeboat triage --apply --backups b"
+SAMPLES = Path(__file__).parents[3] / "compat/samples"
 
 
 async def answer(servers: Servers, code: int, *answers: str) -> str:
@@ -33,20 +34,18 @@ async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
         await shop.api("STREAM.PURGE.ORDERS")
 
         piped = await servers.run(f"sh -c 'yes | {APPLY} {servers.logins()}'")
-        piped.expect(10, "DESTRUCTIVE: Restore", "needs a terminal")
-        await answer(servers, 10, "y", "", "n")
+        piped.expect(10, "comes back", "needs a terminal, or --yes")
+        await answer(servers, 10, "", "n")
         assert await shop.read("ORDERS") == []
 
         before["shop", "ORDERS"] += await shop.publish("ORDERS", 3)
-        output = await answer(servers, 0, "1", "y", "y")
+        output = await answer(servers, 0, "y")
         assert await read_all(servers) == before
-        for text in ("Continuing", "shop/ORDERS         20     3  none"):
-            assert text in output, output
-        expect_shown("shop/ORDERS lost", output)
+        assert "shop/ORDERS         20     3  none" in output, output
         assert not (path / "lifeboat-recovery.json").exists()
 
 
-async def each_suspected_loss_gets_its_own_answer(path: Path) -> None:
+async def accepted_loss_stays_out_of_the_plan(path: Path) -> None:
     async with Servers(path, accounts=("billing", "shop")) as servers:
         expected = await fill(servers, has_copies=False)
         await servers.expect(0, f"backup system b {servers.logins()}")
@@ -56,12 +55,10 @@ async def each_suspected_loss_gets_its_own_answer(path: Path) -> None:
             await client.api("STREAM.PURGE.ORDERS")
             expected[account, "ORDERS"] += await client.publish("ORDERS", 2)
 
-        undecided = await answer(servers, 11, "s", "s")
-        assert undecided.count("The servers work, but") == 1, undecided
-        assert "lifeboat restore" in undecided, undecided
-        output = await answer(servers, 0, "2", "1", "y", "y")
+        await servers.expect(0, f"accept billing/ORDERS --backups b {servers.logins()}")
+        output = await answer(servers, 0, "y")
         assert await read_all(servers) == expected
-        assert "Accepted for billing/ORDERS" in output, output
+        assert "billing/ORDERS" not in output, output
         await servers.expect(0, f"triage --backups b {servers.logins()}")
 
 
@@ -76,7 +73,7 @@ async def restore_of_a_recreated_stream_names_what_can_be_lost(path: Path) -> No
         await shop.publish("ORDERS", 2)
         await servers.expect(0, f"backup system b/2 {servers.logins()}")
 
-        output = await answer(servers, 0, "1", "y", "y")
+        output = await answer(servers, 0, "y")
         assert "Unknown: whatever was published to shop/ORDERS" in output, output
 
 
@@ -91,9 +88,8 @@ async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
 
 async def journal_of_another_system_is_refused(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
-        for version in (1, 2):
-            samples = Path(__file__).parents[3] / "compat/samples"
-            sample = samples / f"recovery-{version}.json"
+        for version in (1, 2, 3):
+            sample = SAMPLES / f"recovery-{version}.json"
             servers.write("lifeboat-recovery.json", sample.read_text())
             result = await servers.run(f"{APPLY} --sys-context shop")
             result.expect(
@@ -101,6 +97,24 @@ async def journal_of_another_system_is_refused(path: Path) -> None:
             )
         servers.write("lifeboat-recovery.json", "{")
         (await servers.run(f"{APPLY} --sys-context sys")).expect(2, "delete the file")
+
+
+async def journal_of_each_release_is_continued(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        before = await fill(servers, has_copies=False)
+        await servers.expect(0, f"backup system b {servers.logins()}")
+        shop = await servers.login("shop")
+        for version in (1, 2, 3):
+            text = (SAMPLES / f"recovery-{version}.json").read_text()
+            journal = json.loads(text)
+            source = {"location": str(path / "b/shop/ORDERS"), "at": None}
+            for place in journal["streams"]["shop/ORDERS"].get("sources", []):
+                place.update(source)
+            servers.write("lifeboat-recovery.json", json.dumps(journal))
+            await shop.api("STREAM.DELETE.ORDERS")
+            result = await servers.run(f"{APPLY} --yes {servers.logins()}")
+            result.expect(0, "Continuing", "shop/ORDERS         20     0  none")
+            assert await read_all(servers) == before
 
 
 async def lost_quorum_is_recovered_although_a_restore_is_killed(path: Path) -> None:

@@ -93,7 +93,7 @@ async def rollback_is_found_behind_ten_backups(path: Path) -> None:
         await servers.expect(11, TRIAGE, "b/0/")
 
 
-async def recovery_without_a_count_is_inconclusive(path: Path) -> None:
+async def recovery_without_logins_takes_those_of_the_backup(path: Path) -> None:
     async with Servers(path, accounts=SHOP) as servers:
         shop = await start(servers)
         await shop.create("ORDERS")
@@ -101,12 +101,8 @@ async def recovery_without_a_count_is_inconclusive(path: Path) -> None:
         await servers.expect(0, f"backup system b {servers.logins()}")
         await shop.api("STREAM.DELETE.ORDERS")
 
-        # The restore tries the context that has the name of the account.
-        apply = f"triage --apply {SYSTEM} --backups b"
-        await servers.expect(
-            11, apply, "1 stream restored", "a count needs a --context"
-        )
-        await servers.expect(0, f"{apply} --allow uncounted:ORDERS")
+        await servers.expect(0, f"triage --apply {SYSTEM} --backups b", "came back")
+        assert len(await shop.read("ORDERS")) == 3
 
 
 async def samples_are_a_gap_between_a_restart_and_a_backup(path: Path) -> None:

@@ -28,25 +28,21 @@ async def create_again(shop: Plain, count: int) -> list[str]:
 
 
 async def mirror_is_the_only_source_without_a_backup(path: Path) -> None:
-    async def create_mirror_again(question: str) -> None:
-        if "Do what the report about shop/COPY" in question:
-            await shop.api("STREAM.DELETE.COPY")
-            await shop.create("COPY", mirror={"name": "ORDERS"})
-
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
         await shop.create("OTHER")
         await servers.expect(0, f"backup system b/1 {servers.logins()}")
         payloads = await create_mirrored(shop, 20) + await create_again(shop, 3)
 
-        code, output = await attend(servers, create_mirror_again)
+        code, output = await attend(servers)
         assert (code, last_table(output)) == (0, {"ORDERS": Row(20, 3, NOTHING)}), (
             output
         )
-        assert sorted(await shop.read("ORDERS")) == sorted(payloads)
+        assert await shop.read("ORDERS") == payloads
+        await shop.wait_for("COPY", payloads)
 
 
-async def mirror_that_its_upstream_has_overtaken_is_restored(path: Path) -> None:
+async def mirror_that_is_ahead_gives_its_messages_back(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
         payloads = await create_mirrored(shop, 20)
@@ -56,12 +52,11 @@ async def mirror_that_its_upstream_has_overtaken_is_restored(path: Path) -> None
         payloads += await create_again(shop, 8)
 
         code, output = await attend(servers)
-        assert code == 0 and "Do what the report" not in output, output
-        rows = {"ORDERS": Row(25, 8, NOTHING), "COPY": Row(8, 25, NOTHING)}
-        assert last_table(output) == rows, output
-        now = await shop.read("ORDERS")
-        assert sorted(now) == sorted(payloads)
-        await shop.wait_for("COPY", now)
+        assert (code, last_table(output)) == (0, {"ORDERS": Row(25, 8, NOTHING)}), (
+            output
+        )
+        assert await shop.read("ORDERS") == payloads
+        await shop.wait_for("COPY", payloads)
 
 
 async def mirror_has_a_message_that_a_salvage_lacks(path: Path) -> None:

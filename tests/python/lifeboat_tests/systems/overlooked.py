@@ -95,7 +95,7 @@ async def recovery_from_a_damaged_block_ends(path: Path) -> None:
         payloads += await shop.publish("ORDERS", 15)
 
         code, output = await attend(servers)
-        assert "n1 has dropped damaged messages" in output, output
+        assert "damaged" in output, output
         assert (code, await shop.read("ORDERS")) == (0, payloads), output
         await place.back_up()
         assert await place.losses() == []

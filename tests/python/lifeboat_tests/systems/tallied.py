@@ -8,19 +8,17 @@ import json
 import os
 import random
 import re
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, start
-from lifeboat_tests.systems.applied import APPLY, answer
+from lifeboat_tests.systems.applied import APPLY, SAMPLES, answer
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.terminal import terminal
 
 ROW = re.compile(r"^shop/(\S+) +(\d+) +(\d+)  (.*)$", re.MULTILINE)
-MAX_QUESTIONS = 40
 RING_SIZE = 30
 CONFIGS: dict[str, Json] = {
     "ORDERS": {},
@@ -115,18 +113,13 @@ class Shop:
         )
 
 
-async def attend(
-    servers: Servers, before_question: Callable[[str], Awaitable[None]] | None = None
-) -> tuple[int, str]:
-    """Asks for each repair, and allows each step."""
+async def attend(servers: Servers) -> tuple[int, str]:
+    """Agrees to the plan, which has to be the only question."""
     with terminal(servers, f"{APPLY} {servers.logins()}") as session:
-        for _ in range(MAX_QUESTIONS):
-            if not (question := await session.next_question()):
-                return await session.exit_code(), session.output
-            if before_question:
-                await before_question(question)
-            session.answer("1" if "Choose a number" in question else "y")
-        raise AssertionError(f"the recovery does not end:\n{session.output}")
+        assert await session.next_question(), session.output
+        session.answer("y")
+        assert not await session.next_question(), session.output
+        return await session.exit_code(), session.output
 
 
 async def check_seed(path: Path, seed: int) -> None:
@@ -143,6 +136,7 @@ async def check_seed(path: Path, seed: int) -> None:
         known = {stream: await read(client, stream) for stream in CONFIGS}
         for stream in CONFIGS:
             await shop.work(stream, shop.random.randint(0, 8))
+        had = {stream: await read(client, stream) for stream in CONFIGS}
         await client.wait_for("COPY", await client.read("MIRRORED"))
         known["MIRRORED"] = await read(client, "COPY")
         for stream in CONFIGS:
@@ -150,7 +144,7 @@ async def check_seed(path: Path, seed: int) -> None:
         before = {stream: await read(client, stream) for stream in CONFIGS}
 
         code, output = await attend(servers)
-        table, is_complete = last_table(output), True
+        table, lost = last_table(output), 0
         for stream in CONFIGS:
             now, context = await read(client, stream), f"{seed} {stream}:\n{output}"
             missing = sum(
@@ -165,8 +159,11 @@ async def check_seed(path: Path, seed: int) -> None:
             least, most = figures.groups(figures[1]) if figures else (0, 0)
             assert int(least) <= missing <= int(most), f"{missing} missing; {context}"
             assert not figures or stream == "JOBS", context
-            is_complete &= not figures
-        assert code == (0 if is_complete else 12), output
+            gone = len(had[stream].keys() - known[stream].keys() - now.keys())
+            if claim := re.search(rf"Lost for good: (\d+).* shop/{stream}\b", output):
+                assert 0 < int(claim[1]) <= gone, f"{gone} are gone; {context}"
+                lost += int(claim[1])
+        assert code == (12 if lost else 0), output
 
 
 async def figures_equal_the_ledger(path: Path) -> None:
@@ -179,37 +176,7 @@ async def figures_equal_the_ledger_after_further_accidents(path: Path) -> None:
         await asyncio.gather(*(check_seed(path, seed + job) for job in range(3)))
 
 
-async def step_that_drops_newer_messages_and_a_consumer_is_counted(path: Path) -> None:
-    """Neither is in a backup, so the triage calls the stream healthy."""
-
-    async def forget_newer(question: str) -> None:
-        if "missing from shop/SECOND" in question:
-            restore = "restore stream b/1/shop/FIRST --if-exists replace --context shop"
-            await servers.expect(0, f"{restore} --keep-old elsewhere")
-
-    async with Servers(path, accounts=("shop",)) as servers:
-        shop = await start(servers)
-        for stream in ("FIRST", "SECOND"):
-            await shop.create(stream)
-            await shop.publish(stream, 20)
-        await servers.expect(0, f"backup system b/1 {servers.logins()}")
-        for stream in ("FIRST", "SECOND"):
-            await shop.api(f"STREAM.PURGE.{stream}")
-            await shop.publish(stream, 3)
-        await add_worker(shop, "FIRST", "late")
-
-        code, output = await attend(servers, forget_newer)
-        assert re.search("shop/FIRST +20 +0  3, which .*-replaced-", output), output
-        assert "consumer late, which the replaced stream had" in output, output
-        assert (code, len(await shop.read("FIRST"))) == (12, 23), output
-
-        unattended = await servers.run(f"{APPLY} {servers.logins()}")
-        unattended.expect(12, "consumer late", "only a person")
-        assert "Accepted for shop/FIRST" in await answer(servers, 0, "2")
-
-
-async def republication_that_stores_nothing_accepts_no_loss(path: Path) -> None:
-    """The server still knows the IDs of the purged messages."""
+async def messages_whose_ids_the_server_still_knows_come_back(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
         await shop.create("ORDERS")
@@ -217,47 +184,29 @@ async def republication_that_stores_nothing_accepts_no_loss(path: Path) -> None:
         await servers.expect(0, f"backup system b/1 {servers.logins()}")
         await shop.api("STREAM.PURGE.ORDERS", {"keep": 15})
 
-        output = await answer(servers, 12, "1", "y", "n")
-        assert last_table(output)["ORDERS"].missing.startswith("5, which"), output
-        await servers.expect(11, f"triage --backups b {servers.logins()}")
-        await answer(servers, 0, "1", "y")
+        await answer(servers, 0, "y")
         assert await shop.read("ORDERS") == payloads
 
 
-async def step_that_restores_an_older_backup_is_counted(path: Path) -> None:
-    """The queue gets an older backup after its restore."""
-
-    async def restore_older(question: str) -> None:
-        if "missing from shop/SECOND" in question:
-            restore = "restore stream old --if-exists replace --context shop"
-            await servers.expect(0, f"{restore} --keep-old elsewhere")
-
+async def count_that_differs_from_the_plan_is_an_error(path: Path) -> None:
+    """An interrupted run has restored ORDERS, which was purged again since."""
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
-        await shop.create("SECOND")
-        await shop.publish("SECOND", 20)
-        await shop.create("FIRST", retention="workqueue")
-        await add_worker(shop, "FIRST")
-        await shop.publish("FIRST", 5)
-        await servers.expect(0, "backup stream FIRST old --context shop")
-        await shop.publish("FIRST", 15)
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 20)
         await servers.expect(0, f"backup system b/1 {servers.logins()}")
-        for stream in ("FIRST", "SECOND"):
-            await shop.api(f"STREAM.PURGE.{stream}")
-            await shop.publish(stream, 3)
+        await shop.api("STREAM.PURGE.ORDERS")
+        journal = json.loads((SAMPLES / "recovery-3.json").read_text())
+        record = journal["streams"]["shop/ORDERS"]
+        record["state"] = "restored"
+        record["sources"][0].update(location=str(path / "b/1/shop/ORDERS"), at=None)
+        servers.write("lifeboat-recovery.json", json.dumps(journal))
 
-        with terminal(servers, f"{APPLY} {servers.logins()}") as session:
-            while question := await session.next_question():
-                await restore_older(question)
-                session.answer(reply_without_remedy(question))
-            assert await session.exit_code() not in (0, 1), session.output
-            assert "Accepted" not in session.output, session.output
-
-
-def reply_without_remedy(question: str) -> str:
-    if "still missing from" in question:
-        return "n"
-    return "1" if "Choose a number" in question else "y"
+        command = f"{APPLY} --yes {servers.logins()}"
+        differs = "the count differs from the plan: shop/ORDERS by 20 messages"
+        (await servers.run(command)).expect(10, differs)
+        (await servers.run(command)).expect(0)
+        assert await shop.read("ORDERS") == payloads
 
 
 async def recovery_prints_its_tally_as_json(path: Path) -> None:
@@ -270,19 +219,15 @@ async def recovery_prints_its_tally_as_json(path: Path) -> None:
         await shop.publish("ORDERS", 1)
 
         command = f"{APPLY} {servers.logins()} --json"
-        undecided = (await servers.run(command)).expect(11).json
-        assert (undecided["recovered"], undecided["tally"]) == (False, []), undecided
-        with terminal(servers, f"sh -c '{command} >result.json'") as session:
-            while question := await session.next_question():
-                session.answer(reply_without_remedy(question))
-            assert await session.exit_code() == 0, session.output
-        result = json.loads((path / "result.json").read_text())
+        unasked = (await servers.run(command)).expect(10).json
+        assert (unasked["recovered"], unasked["tally"]) == (False, []), unasked
+        result = (await servers.run(f"{command} --yes")).expect(0).json
         [row] = result["tally"]
         assert result["recovered"], result
         assert (row["stream"], row["came_back"]) == ("shop/ORDERS", 20), row
 
 
-async def stream_that_was_republished_is_restored_only_once(path: Path) -> None:
+async def stream_that_was_republished_is_not_replaced(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
         await shop.create("ORDERS", duplicate_window=10**8)
@@ -294,6 +239,6 @@ async def stream_that_was_republished_is_restored_only_once(path: Path) -> None:
         await servers.expect(0, f"backup system b/2 {servers.logins()}")
 
         code, output = await attend(servers)
-        assert (code, output.count("DESTRUCTIVE")) == (0, 1), output
+        assert (code, "Replaced streams" in output) == (0, False), output
         assert await shop.read("ORDERS") == payloads
         await servers.expect(0, f"triage --backups b {servers.logins()}")

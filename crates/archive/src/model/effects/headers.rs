@@ -120,6 +120,11 @@ impl HeaderBlock {
         Self::of_lines(lines(block).filter(|line| role_of(line.name) != Role::Circumstance))
     }
 
+    /// Takes all headers of a stored message, for an archive.
+    pub fn of_archived(block: &[u8]) -> Self {
+        Self::of_lines(lines(block))
+    }
+
     fn of_lines<'a>(kept: impl Iterator<Item = Line<'a>>) -> Self {
         let texts = kept.flat_map(|line| [line.text, b"\r\n"]);
         Self {

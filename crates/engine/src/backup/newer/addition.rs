@@ -17,6 +17,8 @@ pub(super) struct Addition {
     pub(super) lacking: Sequences,
     /// The live messages that the stream had removed before the backup.
     pub(super) earlier: Sequences,
+    /// See [`Layout::shared_end`](super::progress::Layout::shared_end).
+    pub(super) shared_end: u64,
     /// The live messages that may leave for a later one of their subject.
     pub(super) replaceable: Sequences,
     pub(super) report: MergeReport,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::iter::Peekable;
 use std::sync::mpsc;
 
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::{MessageId, digest, original_time_ns};
 use crate::copies::SourcePosition;
@@ -110,6 +111,23 @@ impl<I: Iterator<Item = Stamp>> Classifier<I> {
             Origin::Omitted
         }
     }
+}
+
+impl HistoryEnd {
+    pub(super) fn of(backup: &StreamBackup) -> Self {
+        Self {
+            last_sequence: backup.scan.last_sequence,
+            time_ns: backup.last_time_ns(),
+            settled_sequence: backup.settled_sequence(),
+        }
+    }
+}
+
+/// Whether a stream has used sequences of its backup for other messages, or is going to.
+pub(in crate::backup) fn has_parted(backup: &StreamBackup, live: &StreamBackup) -> Result<bool> {
+    let (end, model) = (HistoryEnd::of(backup), StreamModel::replacing(None, false));
+    let alignment = Alignment::find(Content::of(backup), end, Content::of(live), &model)?;
+    Ok(alignment.has_parted || live.last_sequence() < end.last_sequence)
 }
 
 impl Alignment {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value};
 
 use super::alignment::Alignment;
+use crate::backup::family::Family;
 use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
 use crate::jetstream::Connection;
@@ -72,6 +73,13 @@ impl CopiedMessages {
             by_upstream,
             can_keep: mirrored.is_none() || !alignment.has_parted,
         })
+    }
+
+    /// Leaves out the messages that a realignment compares one by one, and those of a copy that has no gap to fill.
+    pub(super) fn outside_of(mut self, family: &Family) -> Self {
+        self.by_upstream
+            .retain(|key, _| !family.is_intact && !family.realigns(key));
+        self
     }
 
     pub(super) async fn find_dropped(

@@ -14,30 +14,22 @@ use super::copies::{CopiedMessages, Dropped};
 use super::counters;
 use super::placement::Placement;
 use super::progress::{History, Layout};
+use super::realign::realign;
 use super::report::MergeReport;
+use super::request::{MergeRequest, Merged};
 use super::selection::{Draft, Obstacle, Rules};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
-use crate::backup::undo::content::Content;
+use crate::backup::undo::content::{Content, up_to};
 use crate::backup::undo::survivors::affected_subjects;
-use crate::backup::undo::values::{count_deleted, find_fragments};
+use crate::backup::undo::values::count_deleted;
 use crate::backup::undo::{is_new_stream, model_of, refusal};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::{Consumer, Expiry, MessageTotals, Sequences, Supplement};
-
-/// What a merge produces.
-#[derive(Debug, Clone)]
-pub(crate) struct MergeRequest {
-    pub(crate) stream: String,
-    /// That of the restored stream.
-    pub(crate) config: Map<String, Value>,
-    /// If set, the backup adds no message, and its consumer with this name replaces the live one.
-    pub(crate) only_consumer: Option<String>,
-}
+use lifeboat_archive::internal::{Consumer, Expiry, Sequences, Supplement};
 
 pub(crate) struct Merge {
     request: MergeRequest,
@@ -48,6 +40,8 @@ pub(crate) struct Merge {
     backup: StreamBackup,
     supplement: Supplement,
     end: HistoryEnd,
+    /// The last sequence of the backup.
+    saved_end: u64,
     reports: Vec<MergeReport>,
 }
 
@@ -71,11 +65,8 @@ impl Merge {
             backup.consumers = backup.complete_consumers()?;
             backup.files.saved_consumers.clear();
             Ok(Self {
-                end: HistoryEnd {
-                    last_sequence: backup.scan.last_sequence,
-                    time_ns: backup.last_time_ns(),
-                    settled_sequence: backup.settled_sequence(),
-                },
+                end: HistoryEnd::of(&backup),
+                saved_end: backup.scan.last_sequence,
                 request,
                 rules,
                 saved_config,
@@ -107,6 +98,7 @@ impl Merge {
             let (saved, live) = (Content::of(&self.backup), Content::of(&replaced));
             let alignment = Alignment::find(saved, self.end, live, &self.rules.model)?;
             let copied = CopiedMessages::read(live, &alignment, &self.request.config)?;
+            let copied = copied.outside_of(&self.request.family);
             Ok((self, replaced, alignment, copied))
         })
         .await??;
@@ -130,8 +122,21 @@ impl Merge {
         Ok(merge)
     }
 
-    pub(crate) fn finish(self) -> (StreamBackup, Vec<MergeReport>) {
-        (self.backup, self.reports)
+    pub(crate) async fn finish(mut self) -> Result<Merged> {
+        run_blocking(move || {
+            let realignment = realign(
+                &mut self.backup,
+                self.supplement,
+                &self.request.family,
+                self.saved_end,
+            )?;
+            Ok(Merged {
+                backup: self.backup,
+                reports: self.reports,
+                realignment,
+            })
+        })
+        .await?
     }
 
     fn place(
@@ -175,11 +180,15 @@ impl Merge {
                 History::Continued
             },
             is_new: is_unrelated && reuses_sequences && alignment.earlier.is_empty(),
-            lacking: match self.request.only_consumer {
-                Some(_) => Sequences::new(),
-                None => &self.backup.scan.live - &live - &alignment.republished,
+            lacking: if self.request.adds_messages() {
+                &self.backup.scan.live - &live - &alignment.republished
+            } else {
+                Sequences::new()
             },
             earlier: alignment.earlier.clone(),
+            shared_end: (alignment.common.max())
+                .filter(|_| reuses_sequences && self.rules.model.meaning == Meaning::Jobs)
+                .unwrap_or(0),
             replaceable: Sequences::new(),
             report: MergeReport {
                 meaning: Some(self.rules.model.meaning),
@@ -213,7 +222,7 @@ impl Merge {
         self.remove_outdated(&mut addition, &consumers.retained)?;
         let unclaimed = addition.find_unclaimed(&consumers.retained, self.end.last_sequence);
         match self.rules.model.meaning {
-            _ if self.request.only_consumer.is_some() => {}
+            _ if !self.request.adds_messages() => {}
             Meaning::Counters => self.carry_totals(&mut addition)?,
             Meaning::Keys | Meaning::Objects => {
                 let all = &addition.live | &addition.lacking;
@@ -294,6 +303,7 @@ impl Merge {
             live: &addition.live,
             lacking: &addition.lacking,
             saved_end: self.end.last_sequence,
+            shared_end: addition.shared_end,
         };
         let all = &addition.live | &addition.lacking;
         Ok(MergedConsumers::of(
@@ -304,16 +314,20 @@ impl Merge {
         )?)
     }
 
-    /// An old disk has messages that the stream had overwritten, evicted or finished before the backup. They leave again.
+    /// An old disk has messages that the stream had overwritten, evicted or finished before the backup. They leave again, and so
+    /// do the oldest values of a key whose history has no room for both the saved and the newer ones.
     fn remove_outdated(&self, addition: &mut Addition, retained: &Sequences) -> Result<()> {
-        if addition.earlier.is_empty() || addition.history != History::Parted {
+        if addition.history != History::Parted {
             return Ok(());
         }
-        let mut remaining = self.draft(addition).survivors(&self.rules)? & retained;
-        if self.rules.model.meaning == Meaning::Objects {
-            remaining -= find_fragments(self.content(&remaining), &addition.earlier)?;
+        let draft = self.draft(addition);
+        let mut outdated = draft.find_outdated(&addition.earlier, retained)?;
+        if self.rules.model.meaning == Meaning::Keys {
+            outdated |= up_to(
+                &(draft.displaced()? & &addition.live),
+                self.end.last_sequence,
+            );
         }
-        let outdated = &addition.earlier - remaining;
         addition.report.outdated = outdated.len();
         addition.live -= outdated;
         Ok(())
@@ -323,7 +337,7 @@ impl Merge {
     fn carry_totals(&mut self, addition: &mut Addition) -> Result<()> {
         let draft = self.draft(addition);
         let repairs = counters::find_repairs(Content::of(&self.backup), draft, addition.is_new)?;
-        let last_time_ns = self.totals(&addition.live)?.last_time_ns;
+        let last_time_ns = self.content(&addition.live).totals()?.last_time_ns;
         let time_ns = draft.now_ns.max(last_time_ns.unwrap_or(0));
         addition.replaceable = addition.live.clone();
         for carry in &repairs.carries {
@@ -343,18 +357,9 @@ impl Merge {
         consumers: Vec<Consumer>,
         last_sequence: u64,
     ) -> Result<()> {
-        let totals = self.totals(&kept)?;
         self.end.last_sequence = last_sequence;
-        let scan = &mut self.backup.scan;
-        scan.live = kept;
-        scan.last_sequence = last_sequence;
-        scan.indexed_sequence = scan.indexed_sequence.max(last_sequence);
-        scan.last_time_ns = totals.last_time_ns.max(scan.last_time_ns);
-        scan.totals = Some(totals);
-        scan.consumers.clone_from(&consumers);
         self.backup.consumers = consumers;
-        self.backup.files.archive = Some(self.backup.archive.clone());
-        Ok(())
+        self.backup.set_messages(kept, last_sequence)
     }
 
     fn draft<'a>(&'a self, addition: &'a Addition) -> Draft<'a> {
@@ -368,13 +373,6 @@ impl Merge {
             replaceable: &addition.replaceable,
             now_ns: own_time_ns().unwrap_or(0),
         }
-    }
-
-    fn totals(&self, messages: &Sequences) -> Result<MessageTotals> {
-        let mut totals = MessageTotals::default();
-        self.content(messages)
-            .for_each(|message| totals.add(message))?;
-        Ok(totals)
     }
 
     fn content<'a>(&'a self, messages: &'a Sequences) -> Content<'a> {

@@ -20,8 +20,12 @@ mod counters;
 mod merge;
 mod placement;
 mod progress;
+mod realign;
 mod report;
+mod request;
 mod selection;
 
-pub(super) use merge::{Merge, MergeRequest};
+pub(super) use alignment::has_parted;
+pub(super) use merge::Merge;
 pub(super) use report::MergeReport;
+pub(super) use request::{MergeRequest, Merged};

@@ -35,6 +35,8 @@ pub(super) struct Layout<'a> {
     /// The messages that only the backup has.
     pub(super) lacking: &'a Sequences,
     pub(super) saved_end: u64,
+    /// For a queue that was rolled back, the last job that it still shares with the backup. Otherwise 0.
+    pub(super) shared_end: u64,
 }
 
 /// What a live consumer has done, and what waits for it.
@@ -50,6 +52,8 @@ pub(super) struct Progress {
     pub(super) lacks_count: bool,
     /// Messages of the backup that it could receive only by repeating finished ones.
     pub(super) skipped: Sequences,
+    /// Jobs of the backup that it has finished after a rollback.
+    pub(super) finished_again: Sequences,
     /// How many of the messages that it receives it can have finished before.
     pub(super) possible_repeats: u64,
 }
@@ -71,6 +75,10 @@ impl Progress {
 
         let lacking = layout.lacking & matching;
         let wanted = find_wanted(&consumer, saved, &lacking, layout);
+        let finished_again = saved
+            .map(|saved| find_finished_after_rollback(live, saved, &wanted, layout.shared_end));
+        let finished_again = finished_again.unwrap_or_default();
+        let wanted = wanted - &finished_again;
         let deliveries = Deliveries::count(&consumer, saved, matching, layout);
         let awaited = &wanted - deliveries.find_received(&consumer, saved, &wanted);
         // An acknowledgement of a pending message needs no further delivery.
@@ -82,6 +90,7 @@ impl Progress {
             passed: passed | (lacking - &awaited),
             lacks_count: layout.history != History::Continued && !awaited.is_empty(),
             skipped: Sequences::new(),
+            finished_again,
             consumer,
         };
         // A copy ignores what it has already.
@@ -225,6 +234,29 @@ fn find_wanted(
         wanted |= after(lacking, consumer.state.delivered.stream);
     }
     wanted
+}
+
+/// A queue that is rolled back to job 200 has the jobs before that again, and its consumer works on them. Those that it has passed,
+/// and that are neither pending nor stored, it has acknowledged. A purge also moves a consumer, but makes no delivery.
+fn find_finished_after_rollback(
+    live: &Consumer,
+    saved: &Consumer,
+    wanted: &Sequences,
+    shared_end: u64,
+) -> Sequences {
+    let (now, then) = (&live.state, &saved.state);
+    let open: Sequences = now.pending.keys().chain(now.redelivered.keys()).collect();
+    let passed = up_to(wanted, now.delivered.stream.min(shared_end)) - open;
+    let deliveries = now
+        .delivered
+        .consumer
+        .saturating_sub(then.delivered.consumer)
+        + then.pending.len() as u64;
+    if live.created == saved.created && passed.len() <= deliveries {
+        passed
+    } else {
+        Sequences::new()
+    }
 }
 
 /// How many messages of the backup a consumer has received since, if it has received none twice.

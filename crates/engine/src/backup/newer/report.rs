@@ -39,7 +39,8 @@ pub(super) struct ConsumerReport {
     left_out: BTreeMap<String, Misfit>,
     skipped: BTreeMap<String, Sequences>,
     possible_repeats: BTreeMap<String, u64>,
-    without_count: Vec<String>,
+    /// With the number of saved messages that each receives.
+    without_count: BTreeMap<String, u64>,
     /// Jobs that a queue does not get back, because no consumer would receive them.
     unclaimed_jobs: u64,
 }
@@ -64,14 +65,20 @@ impl MergeReport {
         }
         report.left_out.clone_from(&consumers.left_out);
 
-        let dropped = (lacking & &consumers.retained_before) - &consumers.retained;
+        let mut dropped = (lacking & &consumers.retained_before) - &consumers.retained;
+        for progress in &consumers.live {
+            dropped -= &progress.finished_again;
+        }
         for progress in lasting {
             let name = || progress.name().to_owned();
             let skipped = &progress.skipped - &dropped;
             if !skipped.is_empty() {
                 report.skipped.insert(name(), skipped);
             }
-            report.without_count.extend(progress.lacks_count.then(name));
+            if progress.lacks_count {
+                let awaited = progress.unfinished().intersection_len(lacking);
+                report.without_count.insert(name(), awaited);
+            }
         }
         report.unclaimed_jobs = dropped.len();
     }
@@ -94,6 +101,32 @@ impl MergeReport {
             .iter()
             .chain(&self.consumers.serving_copies);
         names.any(|name| name == consumer)
+    }
+
+    pub(crate) fn returned_messages(&self) -> u64 {
+        self.returned
+    }
+
+    /// Whether the limits of the stream have removed messages of the backup.
+    pub(crate) fn has_evicted(&self) -> bool {
+        self.left_out.evicted + self.left_out.expired > 0
+    }
+
+    pub(crate) fn returned_consumers(&self) -> &[String] {
+        &self.consumers.returned
+    }
+
+    /// Returns the number of messages that a source has, and that the merged stream lacks without a limit of the backup as the reason.
+    pub(crate) fn missing_messages(&self) -> u64 {
+        self.left_out.missing + self.lost_copies + self.consumers.unclaimed_jobs
+    }
+
+    /// Returns how many finished messages each consumer can receive again.
+    pub(crate) fn possible_repeats(&self) -> BTreeMap<String, u64> {
+        let uncounted = self.consumers.without_count.iter();
+        let mut repeats = self.consumers.possible_repeats.clone();
+        repeats.extend(uncounted.map(|(name, messages)| (name.clone(), *messages)));
+        repeats
     }
 
     pub(crate) fn notes(&self) -> Vec<String> {
@@ -201,7 +234,7 @@ impl ConsumerReport {
             ),
             listing(
                 "the stream was created again or restored, so these consumers also receive what was finished between the backup and then",
-                self.without_count.clone(),
+                self.without_count.keys().cloned().collect(),
             ),
         ]
     }

@@ -130,6 +130,31 @@ impl Draft<'_> {
         self.arrivals(vec![&all]).survivors(&rules.model)
     }
 
+    /// Returns the messages that later ones of their subjects displace, if all arrive in their order.
+    pub(super) fn displaced(self) -> Result<Sequences> {
+        let all = self.live | self.wanted;
+        Ok(self
+            .arrivals(vec![&all])
+            .replaced(&self.rules.model.evicting())?
+            .displaced)
+    }
+
+    /// Returns those of the `earlier` messages that the stream removes again. Its consumers need only the `retained` ones.
+    pub(super) fn find_outdated(
+        self,
+        earlier: &Sequences,
+        retained: &Sequences,
+    ) -> Result<Sequences> {
+        if earlier.is_empty() {
+            return Ok(Sequences::new());
+        }
+        let mut remaining = self.survivors(self.rules)? & retained;
+        if self.rules.model.meaning == Meaning::Objects {
+            remaining -= find_fragments(self.content(&remaining), earlier)?;
+        }
+        Ok(earlier - remaining)
+    }
+
     /// A job is missing even if the queue would have evicted it, because its consumer could have been faster.
     fn find_missing(self, absent: Sequences) -> Result<Sequences> {
         if absent.is_empty() || self.saved_rules.model.meaning == Meaning::Jobs {

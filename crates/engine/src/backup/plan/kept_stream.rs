@@ -9,7 +9,7 @@ use super::message_size::check_message_size;
 use super::restore_plan::{Action, RestorePlan};
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
-use crate::backup::newer::{Merge, MergeReport, MergeRequest};
+use crate::backup::newer::{Merge, MergeReport, MergeRequest, Merged};
 use crate::backup::options::KeepNewer;
 use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
 use crate::backup::restore_marker::has_marker;
@@ -148,7 +148,7 @@ impl RestorePlan {
         {
             self.newer.kept_end = existing.state.last_seq;
         }
-        if self.is_refused() {
+        if self.is_refused() || self.newer.family.is_some() {
             return;
         }
 
@@ -215,13 +215,16 @@ impl RestorePlan {
             stream: self.stream.clone(),
             config: self.newer.planned_config.clone(),
             only_consumer: self.newer.only_consumer.clone(),
+            family: self.newer.family.clone().unwrap_or_default(),
         };
         let mut merge = Merge::begin(backup.clone(), request, scratch).await?;
         for directory in &directories {
             let is_running = saved == Some(directory);
             merge = merge.add(connection, directory, is_running).await?;
         }
-        let (backup, reports) = merge.finish();
+        let Merged {
+            backup, reports, ..
+        } = merge.finish().await?;
 
         let mut plan = self.with_merged(&backup, &reports, overrides).await?;
         check_message_size(connection, &backup, &mut plan).await?;

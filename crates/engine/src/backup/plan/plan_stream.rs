@@ -111,6 +111,7 @@ pub(super) async fn begin_stream_plan(
     plan.find_saved_streams(target);
     if let Some(keeping) = &options.keep_newer {
         plan.newer.only_consumer.clone_from(&keeping.only_consumer);
+        plan.newer.family.clone_from(&keeping.family);
         plan.keep_settings(target, backup, &options.overrides)?;
     }
     plan.unlink_if_renamed(backup, &options.overrides);

@@ -10,6 +10,7 @@ use serde_json::{Map, Value};
 use super::upload_form::UploadPlan;
 use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::family::Family;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
 use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
@@ -134,6 +135,8 @@ pub(crate) struct NewerPlan {
     pub(crate) planned_config: Map<String, Value>,
     /// If set, the backup adds no message, and its consumer with this name replaces the live one.
     pub(crate) only_consumer: Option<String>,
+    /// Set by a recovery.
+    pub(crate) family: Option<Family>,
     /// What the result of the merge replaces.
     pub(crate) provisional: Findings,
 }

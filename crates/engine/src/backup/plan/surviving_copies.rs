@@ -56,6 +56,10 @@ pub(super) async fn check_copies(
         let index = restored.get(copy.upstream.name);
         if let Some(&index) = index.filter(|_| !restored.contains_key(copy.info.name())) {
             let (backup, plan) = &streams[index];
+            let family = plan.newer.family.as_ref();
+            if family.is_some_and(|family| family.later_copies.contains(copy.info.name())) {
+                continue;
+            }
             // The saved consumers name the account as it was called at the backup.
             copy.account = backup.files.origin().account;
             let survivor = Survivor {

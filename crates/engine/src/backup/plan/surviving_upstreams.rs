@@ -183,7 +183,9 @@ async fn compare(
             plan.guard_waiting_jobs(info, consumers.as_ref());
             plan.guard_taken_jobs(backup, &upstream.key, info, position);
         }
-        if position == 0 || !(is_mirror || kept.contains(&upstream.key)) {
+        let family = plan.newer.family.as_ref();
+        let is_realigned = family.is_some_and(|family| family.realigns(&upstream.key));
+        if position == 0 || is_realigned || !(is_mirror || kept.contains(&upstream.key)) {
             continue;
         }
 

@@ -8,7 +8,7 @@ mod rewind;
 mod rollback;
 mod rollback_scope;
 pub(super) mod series;
-mod slots;
+pub(super) mod slots;
 mod staged_config;
 mod upload;
 mod upload_source;

@@ -5,14 +5,14 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 const SMALL_STREAM_BYTES: u64 = 1 << 20;
 
-pub(super) struct Slots {
+pub(crate) struct Slots {
     free: Semaphore,
     count: usize,
     of_large_stream: u32,
 }
 
 impl Slots {
-    pub(super) fn new(jobs: usize) -> Self {
+    pub(crate) fn new(jobs: usize) -> Self {
         let of_large_stream = if jobs > 1 { 2 } else { 1 };
         let count = jobs.saturating_mul(of_large_stream as usize);
         let count = count.clamp(1, Semaphore::MAX_PERMITS);
@@ -23,12 +23,12 @@ impl Slots {
         }
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.count
     }
 
     /// Waits until a stream of this size may begin.
-    pub(super) async fn take(&self, bytes: u64) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn take(&self, bytes: u64) -> Option<SemaphorePermit<'_>> {
         let needed = if bytes < SMALL_STREAM_BYTES {
             1
         } else {

@@ -82,6 +82,7 @@ impl Default for KeepNewer {
         Self {
             back_up: back_up_replaced,
             only_consumer: None,
+            family: None,
         }
     }
 }

@@ -134,14 +134,14 @@ impl Inquest<'_> {
             return Ok(absent.clone());
         }
         let (mut end_ns, mut subjects) = (i64::MIN, HashSet::new());
-        // The newest value of each absent key. A rolled-back bucket can have an old value of one key, and a newer one of another.
+        // The newest absent value of each key. After a rollback, the values of two histories can alternate.
         let mut key_ends_ns = HashMap::new();
         self.source.content().for_each(|message| {
             end_ns = end_ns.max(message.time_ns);
             if model.replaces_messages() && absent.contains(message.sequence) {
                 subjects.insert(digest(message.subject));
             }
-            if model.meaning == Meaning::Keys && subjects.contains(&digest(message.subject)) {
+            if model.meaning == Meaning::Keys && absent.contains(message.sequence) {
                 let key_end_ns = key_ends_ns
                     .entry(digest(message.subject))
                     .or_insert(i64::MIN);
@@ -158,8 +158,19 @@ impl Inquest<'_> {
             }
         })?;
 
+        // The snapshot has the later values of such a key, unless those are replaced too.
+        let mut earlier = Sequences::new();
+        self.source.content().for_each(|message| {
+            if key_ends_ns
+                .get(&digest(message.subject))
+                .is_none_or(|end_ns| message.time_ns <= *end_ns)
+            {
+                earlier.insert(message.sequence);
+            }
+        })?;
+
         let saved = Group {
-            content: self.source.content(),
+            content: self.source.content().only(&earlier),
             offset: 0,
         };
         let later = Group {

@@ -9,11 +9,12 @@ use lifeboat_wait::{Probe, until};
 
 use super::count::Census;
 use super::relatives::{Family, Relative};
-use super::request::TallyRequest;
+use super::request::{Relatives, TallyRequest};
 use super::result::{Count, SourceKind, Tally};
 use super::source::Source;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::family::snapshot_limit;
 use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
@@ -21,11 +22,6 @@ use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::Staging;
 
-/// A snapshot of this size is always taken.
-const SMALL_SNAPSHOT: u64 = 1 << 30;
-/// A larger one is taken if it has at most this many times the size of the sources. The repair of a few messages must not copy a
-/// huge stream to this machine.
-const MAX_SNAPSHOT_RATIO: u64 = 10;
 /// How long a restored copy gets to catch up with its upstreams.
 const COPY_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -137,8 +133,6 @@ impl Sources<'_> {
     }
 
     async fn add_relatives(&mut self, stream: &StreamInfo, account: &[StreamInfo]) -> Result<()> {
-        let is_mirror = |source: &mut Source| source.kind.is_relative();
-        let saved_mirrors: Vec<_> = self.opened.extract_if(.., is_mirror).collect();
         if stream.settings().is_queue() {
             return Ok(());
         }
@@ -149,18 +143,18 @@ impl Sources<'_> {
             window_ns: end_ns.map_or(0, |end_ns| end_ns.saturating_add(1))..=self.request.began_ns,
         };
 
-        for mirror in saved_mirrors {
-            let tail = mirror.select(family.within_window()).await?;
-            self.opened.push(tail);
+        if self.request.relatives == Relatives::All {
+            for mirror in family.mirrors() {
+                self.add_relative(mirror).await?;
+            }
+            self.add_damaged_sequences_to_mirrors();
+            self.uncompared
+                .extend(family.sourcing_streams().map(|name| {
+                    format!(
+                        "{name}, which has it as a source, and can have messages that it has lost"
+                    )
+                }));
         }
-        for mirror in family.mirrors() {
-            self.add_relative(mirror).await?;
-        }
-        self.add_damaged_sequences_to_mirrors();
-        self.uncompared
-            .extend(family.sourcing_streams().map(|name| {
-                format!("{name}, which has it as a source, and can have messages that it has lost")
-            }));
         if end_ns.is_none() {
             return Ok(());
         }
@@ -225,9 +219,8 @@ impl Sources<'_> {
     /// Says why a stream is too large for a snapshot, if it is.
     fn describe_excess(&self, stream: &StreamInfo) -> Option<String> {
         let sizes = self.opened.iter().map(|source| source.backup.bytes());
-        let limit = sizes.max().unwrap_or(0).saturating_mul(MAX_SNAPSHOT_RATIO);
         let bytes = stream.state.bytes;
-        (bytes > limit.max(SMALL_SNAPSHOT))
+        (bytes > snapshot_limit(sizes.max().unwrap_or(0)))
             .then(|| format!("a count would copy {} to this machine", ByteSize::b(bytes)))
     }
 

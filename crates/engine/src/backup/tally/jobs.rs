@@ -14,6 +14,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::filters::Matches;
 use crate::jetstream::ConsumerInfo;
+use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::{Consumer, Sequences};
 
 pub(super) struct Work<'a> {
@@ -53,7 +54,10 @@ impl<'a> Work<'a> {
         before: Option<&StreamBackup>,
     ) -> Result<Self> {
         let end = source.backup.scan.last_sequence;
-        let parted = before.filter(|before| has_begun_again(before, &source.backup));
+        // The consumers of a queue that was rolled back go on with its jobs.
+        let parted = before.filter(|before| {
+            has_begun_again(before, &source.backup) && !has_job_from(before, &source.backup)
+        });
         let continued = before.filter(|before| parted.is_none() && before.last_sequence() > end);
         let interim = continued.map(|before| -> Result<_> {
             Ok(Interim {
@@ -187,6 +191,18 @@ fn has_begun_again(stream: &StreamBackup, backup: &StreamBackup) -> bool {
         .zip(backup.last_time_ns())
         .is_some_and(|(first_ns, end_ns)| first_ns > end_ns);
     stream.last_sequence() < end || (begins_within && is_later)
+}
+
+/// Whether a queue still has a job from before a backup.
+fn has_job_from(queue: &StreamBackup, backup: &StreamBackup) -> bool {
+    let first_ns = queue
+        .files
+        .state()
+        .and_then(|state| parse_time_ns(&state.first_ts));
+    !queue.scan.live.is_empty()
+        && first_ns
+            .zip(backup.last_time_ns())
+            .is_some_and(|(first_ns, end_ns)| first_ns <= end_ns)
 }
 
 fn namesake<'a>(consumers: &'a [Consumer], consumer: &Consumer) -> Option<&'a Consumer> {

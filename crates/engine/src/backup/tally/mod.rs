@@ -19,10 +19,8 @@ mod relatives;
 mod repeats;
 mod request;
 mod result;
-mod saved_streams;
 mod source;
 
 pub use gather::AccountTally;
-pub use request::{Beginning, Republication, SavedSource, TallyRequest};
+pub use request::{Beginning, Relatives, Republication, SavedSource, TallyRequest};
 pub use result::{Count, Lack, SourceKind, Tally};
-pub use saved_streams::SavedStreams;

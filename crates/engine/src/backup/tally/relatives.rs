@@ -94,7 +94,7 @@ impl<'a> Family<'a> {
         !matches!(model, Some(Ok(model)) if !model.has_capacity() && !model.replaces_messages())
     }
 
-    pub(super) fn within_window(&self) -> MessageFilter {
+    fn within_window(&self) -> MessageFilter {
         MessageFilter {
             times_ns: self.window_ns.clone(),
             ..MessageFilter::default()
@@ -103,7 +103,7 @@ impl<'a> Family<'a> {
 }
 
 /// Returns the upstream of a mirror, if that is in the same account and the subjects are unchanged.
-pub(super) fn mirrored_stream(config: &Map<String, Value>) -> Option<&str> {
+fn mirrored_stream(config: &Map<String, Value>) -> Option<&str> {
     let mirror = StreamConfig::of(config).mirror()?;
     let is_plain = mirror["external"].is_null() && mirror["subject_transforms"].is_null();
     mirror["name"].as_str().filter(|_| is_plain)

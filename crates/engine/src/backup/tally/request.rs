@@ -11,6 +11,7 @@ pub struct TallyRequest<'a> {
     /// Of each kind, the first one counts first.
     pub sources: &'a [SavedSource],
     pub beginning: Beginning,
+    pub relatives: Relatives,
     /// When the recovery began.
     pub began_ns: i64,
     /// Set if the recovery was a single `republish`.
@@ -42,4 +43,12 @@ pub enum Beginning {
     Replaced,
     /// No server had the stream.
     Absent,
+}
+
+/// The running streams that a stream is compared with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Relatives {
+    All,
+    /// The sources include what its copies had.
+    Upstreams,
 }

@@ -1,7 +1,7 @@
 //! Some messages of an archive.
 
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::{Archive, Message, Result, Sequences};
+use lifeboat_archive::internal::{Archive, Message, MessageTotals, Result, Sequences};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Content<'a> {
@@ -21,14 +21,28 @@ impl<'a> Content<'a> {
         Self { messages, ..self }
     }
 
+    pub(crate) fn totals(self) -> Result<MessageTotals> {
+        let mut totals = MessageTotals::default();
+        self.for_each(|message| totals.add(message))?;
+        Ok(totals)
+    }
+
     pub(crate) fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
-        if self.messages.is_empty() {
-            return Ok(());
-        }
-        self.archive.messages(Some(self.messages), &mut |message| {
+        self.try_for_each(|message| {
             visit(message);
             Ok(())
         })
+    }
+
+    pub(crate) fn try_for_each(
+        self,
+        mut visit: impl FnMut(&Message<'_>) -> Result<()>,
+    ) -> Result<()> {
+        if self.messages.is_empty() {
+            return Ok(());
+        }
+        self.archive
+            .messages(Some(self.messages), &mut |message| Ok(visit(message)?))
     }
 }
 

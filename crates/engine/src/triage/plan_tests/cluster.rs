@@ -246,7 +246,8 @@ impl Cluster {
                 | Measure::Fence(_)
                 | Measure::MakeRoom(_)
                 | Measure::StopClients(_)
-                | Measure::UpdateJwts => {}
+                | Measure::UpdateJwts
+                | Measure::PushJwts => {}
                 Measure::Stop(_)
                 | Measure::Rebuild
                 | Measure::Salvage(_)

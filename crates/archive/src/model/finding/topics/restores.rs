@@ -39,6 +39,8 @@ topics! {
     CHANGED_CONSUMER: Incomplete = "changed-consumer";
     /// The restored stream lacks a size limit that it had.
     MISSING_LIMIT: Incomplete = "missing-limit";
+    /// A recovery has found no source for some lost messages.
+    GONE_FOR_GOOD: Incomplete = "gone-for-good";
     /// A part of the backup does not fit beside the messages of the running stream.
     NOT_MERGED: Incomplete = "not-merged";
     /// The permissions of the user do not allow the whole comparison with the backup.

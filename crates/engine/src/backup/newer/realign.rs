@@ -1,0 +1,116 @@
+//! Fits a merged copy to its upstreams: applies the [`Realignment`] of each link to its messages, its consumers and its positions.
+
+use crate::backup::error::Result;
+use crate::backup::family::{Family, Realignment};
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::content::Content;
+use crate::copies::SOURCE_HEADER;
+use lifeboat_archive::internal::model::effects::HeaderBlock;
+use lifeboat_archive::internal::{ConsumerState, Message, Sequences, Supplement};
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RealignmentReport {
+    /// Whether the copy does not fit its upstreams as it was.
+    pub(crate) is_needed: bool,
+    pub(crate) duplicates: u64,
+    pub(crate) copied_again: u64,
+    /// The messages of a mirror that leave, although its upstream lacks them.
+    pub(crate) only_copies: u64,
+}
+
+/// The backup from which the merge has begun ends at `saved_end`.
+pub(super) fn realign(
+    backup: &mut StreamBackup,
+    mut supplement: Supplement,
+    family: &Family,
+    saved_end: u64,
+) -> Result<RealignmentReport> {
+    let mut report = RealignmentReport::default();
+    if family.upstreams.is_empty() {
+        return Ok(report);
+    }
+    let (mut kept, mut last_sequence) = (backup.scan.live.clone(), backup.scan.last_sequence);
+    let mut positions = backup.files.source_positions()?;
+    // What a damaged copy lacks after its backup, the accident can have removed.
+    let mut unremoved = kept.clone();
+    if !family.is_intact {
+        unremoved.insert_range(saved_end.saturating_add(1)..=last_sequence);
+    }
+    for upstream in &family.upstreams {
+        let realignment = upstream.realign(backup, &unremoved)?;
+        kept -= &realignment.duplicates | &realignment.copied_again;
+        report.duplicates += realignment.duplicates.len();
+        report.copied_again += realignment.copied_again.len();
+        report.is_needed |= realignment.changes_messages();
+        if upstream.link.is_mirror() {
+            kept -= &realignment.foreign;
+            report.only_copies = realignment.foreign.len();
+            report.is_needed |= realignment.position != last_sequence;
+            last_sequence = realignment.position;
+            continue;
+        }
+        rewrite_origins(backup, &realignment, &mut supplement)?;
+        // Limits can have removed the last messages of a source, so that only the recorded position shows them.
+        let recorded = positions.get(&upstream.link.config).unwrap_or(0);
+        let is_valid = !realignment.changes_messages() && recorded <= upstream.last_sequence();
+        let position = realignment
+            .position
+            .max(if is_valid { recorded } else { 0 });
+        positions.insert(&upstream.link.config, position);
+    }
+
+    let removed = &backup.scan.live - &kept;
+    for consumer in &mut backup.consumers {
+        forget(&mut consumer.state, &removed, last_sequence);
+    }
+    backup.files.changed_positions = Some(positions);
+    backup.archive = backup.archive.with_supplement(supplement);
+    backup.set_messages(kept, last_sequence)?;
+    Ok(report)
+}
+
+fn rewrite_origins(
+    backup: &StreamBackup,
+    realignment: &Realignment,
+    supplement: &mut Supplement,
+) -> Result<()> {
+    let changed = &realignment.foreign | realignment.origins.keys().collect::<Sequences>();
+    let content = Content::of(backup).only(&changed);
+    Ok(content.try_for_each(|message| {
+        let block = HeaderBlock::of_archived(message.headers);
+        let origin = realignment.origins.get(&message.sequence);
+        let block = match origin.zip(message.header(SOURCE_HEADER)) {
+            Some((origin, header)) => block.with(SOURCE_HEADER, with_origin(header, *origin)),
+            None => block.without(SOURCE_HEADER),
+        };
+        supplement.replace(&Message {
+            headers: &block.to_bytes(),
+            ..*message
+        })
+    })?)
+}
+
+/// The sequence is the second word of the header.
+fn with_origin(header: &str, origin: u64) -> String {
+    let origin = origin.to_string();
+    let words = header.split(' ').enumerate();
+    let words: Vec<_> = words
+        .map(|(index, word)| if index == 1 { &origin } else { word })
+        .collect();
+    words.join(" ")
+}
+
+/// Takes removed messages from a consumer, and moves it back if its stream now ends earlier.
+fn forget(state: &mut ConsumerState, removed: &Sequences, last_sequence: u64) {
+    state
+        .pending
+        .retain(|sequence, _| !removed.contains(*sequence));
+    state
+        .redelivered
+        .retain(|sequence, _| !removed.contains(*sequence));
+    state.delivered.stream = state.delivered.stream.min(last_sequence);
+    state.ack_floor.stream = state.ack_floor.stream.min(last_sequence);
+    if state.pending.is_empty() && state.redelivered.is_empty() {
+        state.ack_floor = state.delivered;
+    }
+}

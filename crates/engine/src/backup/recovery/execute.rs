@@ -1,0 +1,177 @@
+//! Carries out the plan of a recovery. Each stream gets one attempt.
+//!
+//! From nats-server 2.15 on, a source copies a replaced upstream from its start again. So the sources that the plan realigns are
+//! detached first, and the replacement of their stream attaches them again. After an interruption, the next plan finds them detached.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _};
+
+use super::plan::RecoveryPlan;
+use super::repair::{Repair, UpstreamLink, read_upstream};
+use crate::backup::error::{BackupError, Result};
+use crate::backup::family::Family;
+use crate::backup::plan::target_account::TargetAccount;
+use crate::backup::restore::restore_stream::restore_as_planned;
+use crate::backup::restore::slots::Slots;
+use crate::backup::restore_job::{Stop, run_until};
+use crate::backup::save::backup_stream::take_snapshot;
+use crate::backup::subject_guard::detach_sources;
+use crate::backup::summary::RestoreSummary;
+use crate::backup::undo::refusal;
+use lifeboat_archive::internal::offline::{SourcePositions, Staging};
+
+/// The number of large streams that are restored at the same time.
+const PARALLEL_RESTORES: usize = 4;
+/// The plan of a restore is made again if the user has taken longer to agree.
+const PLAN_LIFETIME: Duration = Duration::from_secs(10);
+
+/// The caller's part in a recovery.
+pub trait RecoveryProgress: Sync {
+    /// Returns the directory in which a stream is saved before its replacement.
+    fn saved_directory(&self, label: &str) -> PathBuf;
+    /// Reports that the restore of a stream has succeeded.
+    fn restored(&self, label: &str);
+}
+
+impl RecoveryPlan {
+    /// Returns the result of each repair, by the label of its stream. A failure stops only the copies of that stream.
+    ///
+    /// # Errors
+    /// If a source can't be detached, or `stop` was ready. The replacements that had begun are undone then.
+    pub fn execute<'a>(
+        &'a self,
+        progress: &'a dyn RecoveryProgress,
+        stop: BoxFuture<'a, ()>,
+    ) -> BoxFuture<'a, Result<BTreeMap<String, Result<RestoreSummary>>>> {
+        Box::pin(async move {
+            let (stop, slots) = (stop.shared(), Slots::new(PARALLEL_RESTORES));
+            let is_fresh = self.made_at.elapsed() < PLAN_LIFETIME;
+            for repair in self.groups.iter().flatten() {
+                run_until(&stop, repair.detach()).await?;
+            }
+            let mut results = BTreeMap::<_, Result<_>>::new();
+            for group in &self.groups {
+                let mut attempts = Vec::new();
+                for repair in group {
+                    let failed = repair
+                        .repaired_upstreams
+                        .iter()
+                        .find(|label| results.get(*label).is_some_and(Result::is_err));
+                    let attempt = Attempt {
+                        plan: self,
+                        repair,
+                        failed_upstream: failed.cloned(),
+                        is_fresh,
+                        progress,
+                        stop: stop.clone(),
+                    };
+                    attempts.push(attempt.run(&slots).boxed());
+                }
+                let ended: Vec<_> = futures_util::stream::iter(attempts)
+                    .buffered(slots.count())
+                    .collect()
+                    .await;
+                results.extend(group.iter().map(|repair| repair.label.clone()).zip(ended));
+                if stop.peek().is_some() {
+                    return Err(BackupError::Interrupted);
+                }
+            }
+            Ok(results)
+        })
+    }
+}
+
+impl Repair {
+    async fn detach(&self) -> Result<()> {
+        let sources = self.links.iter().filter(|own| !own.link.is_mirror());
+        let keys: BTreeSet<_> = sources
+            .map(|own| SourcePositions::key(&own.link.config))
+            .collect();
+        if keys.is_empty() {
+            return Ok(());
+        }
+        detach_sources(&self.connection, &self.name, |source| {
+            keys.contains(&SourcePositions::key(source))
+        })
+        .await
+    }
+}
+
+struct Attempt<'a> {
+    plan: &'a RecoveryPlan,
+    repair: &'a Repair,
+    failed_upstream: Option<String>,
+    /// Whether the plan of its restore still holds.
+    is_fresh: bool,
+    progress: &'a dyn RecoveryProgress,
+    stop: Stop<'a>,
+}
+
+impl Attempt<'_> {
+    async fn run(self, slots: &Slots) -> Result<RestoreSummary> {
+        let repair = self.repair;
+        // A copy that is fitted to a damaged upstream could lose what only that copy has.
+        if let Some(upstream) = &self.failed_upstream {
+            return Err(refusal(
+                &repair.name,
+                format_args!("its upstream {upstream} was not repaired"),
+            ));
+        }
+        let _slots = slots.take(repair.backup.bytes()).await;
+        let mut options = repair.options(run_until(&self.stop, self.read_family()).await?);
+        let directory = self.progress.saved_directory(&repair.label);
+        options.keep_old = Some(directory);
+
+        let planning = async {
+            if let Some(plan) = repair.plan.clone().filter(|_| self.is_fresh) {
+                return Ok(plan);
+            }
+            let target = TargetAccount::fetch_again(&repair.connection).await?;
+            repair.plan_restore(&target, &options).await
+        };
+        let plan = run_until(&self.stop, planning).await?;
+        plan.check()?;
+        let summary = restore_as_planned(
+            &repair.connection,
+            &repair.backup,
+            plan,
+            &options,
+            &(),
+            self.stop.clone(),
+        )
+        .await?;
+        self.progress.restored(&repair.label);
+        Ok(summary)
+    }
+
+    /// Reads the upstreams as their repairs have left them.
+    async fn read_family(&self) -> Result<Family> {
+        let mut family = self.repair.family.clone();
+        if self.repair.links.is_empty() {
+            return Ok(family);
+        }
+        let scratch = Staging::create_transient(self.plan.scratch.path())?;
+        let mut snapshots = BTreeMap::new();
+        for (number, UpstreamLink { link, upstream }) in self.repair.links.iter().enumerate() {
+            let snapshot = match snapshots.entry(upstream) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(place) => {
+                    let (address, directory) = (
+                        &self.plan.upstreams[upstream],
+                        scratch.path().join(number.to_string()),
+                    );
+                    place.insert(
+                        take_snapshot(&address.connection, &address.name, &directory).await?,
+                    )
+                }
+            };
+            family.upstreams.push(read_upstream(link, snapshot).await?);
+        }
+        Ok(family)
+    }
+}

@@ -1,0 +1,142 @@
+//! Counts the messages that a stream has received after its backup, and that no source has.
+
+use std::iter::Sum;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Map;
+
+use crate::backup::error::Result;
+use crate::backup::stream_backup::StreamBackup;
+use crate::backup::undo::content::after;
+use crate::backup::undo::model_of;
+use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_archive::internal::model::effects::Meaning;
+use lifeboat_archive::internal::model::filter_patterns;
+use lifeboat_archive::internal::{Consumer, Expiry, Sequences};
+
+/// A number of messages.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Bounds {
+    pub at_least: u64,
+    pub at_most: u64,
+}
+
+impl Sum for Bounds {
+    fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
+        all.fold(Self::default(), |sum, bounds| Self {
+            at_least: sum.at_least + bounds.at_least,
+            at_most: sum.at_most + bounds.at_most,
+        })
+    }
+}
+
+/// The sequences after a backup that no source has a message for.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Gap {
+    sequences: u64,
+    removal: Removal,
+    /// If the stream has lost its history, nothing shows how far it had got. This is the time of the last known message.
+    pub(super) open_since_ns: Option<i64>,
+}
+
+/// What can have removed the messages of a gap without the accident.
+#[derive(Debug, Clone, Copy, Default)]
+enum Removal {
+    #[default]
+    Nothing,
+    /// A limit removes the oldest messages first.
+    Eviction,
+    /// Workers can have finished this many, because they have had as many deliveries.
+    Work(u64),
+    /// Later messages replace earlier ones.
+    Replacement,
+}
+
+impl Gap {
+    /// `known` has the messages between the backup and `last_sequence`. A `continuing` stream has the history of the backup.
+    pub(super) fn find(
+        backup: &StreamBackup,
+        known: &Sequences,
+        last_sequence: u64,
+        continuing: Option<&StreamBackup>,
+    ) -> Result<Self> {
+        let (config, saved_end) = (backup.config()?, backup.scan.last_sequence);
+        let model = model_of(backup.stream(), config).ok();
+        let removal = match &model {
+            Some(model) if model.meaning == Meaning::Jobs => {
+                Removal::Work(continuing.map_or(u64::MAX, |running| {
+                    count_deliveries(backup, running, model.retention)
+                }))
+            }
+            Some(model) if model.replaces_messages() => Removal::Replacement,
+            Some(model) if model.has_capacity() || Expiry::from_config(config).is_set() => {
+                Removal::Eviction
+            }
+            Some(_) => Removal::Nothing,
+            None => Removal::Replacement,
+        };
+
+        let stored = continuing
+            .map(|running| after(&running.scan.live, saved_end))
+            .unwrap_or_default();
+        let running_end = continuing.map_or(0, |running| running.scan.last_sequence);
+        // Where messages leave one by one, only the sequences before the first stored one are suspect.
+        let suspect_end = match (removal, stored.min()) {
+            (Removal::Work(_) | Removal::Replacement, Some(first)) => first - 1,
+            _ => running_end,
+        };
+        let mut absent = Sequences::new();
+        absent.insert_range(saved_end.saturating_add(1)..=last_sequence.max(suspect_end));
+        Ok(Self {
+            sequences: (absent - known - stored).len(),
+            removal,
+            open_since_ns: backup.end_time_ns().filter(|_| continuing.is_none()),
+        })
+    }
+
+    /// Returns how many messages are lost, if `returned` older ones come back and the accidents have removed at least `removed`.
+    pub(super) fn lost(self, returned: u64, removed: u64) -> Bounds {
+        let at_least = match self.removal {
+            Removal::Nothing => self.sequences,
+            Removal::Eviction => returned,
+            Removal::Work(deliveries) => self.sequences.saturating_sub(deliveries),
+            Removal::Replacement => 0,
+        };
+        Bounds {
+            at_least: at_least
+                .max(removed.saturating_sub(returned))
+                .min(self.sequences),
+            at_most: self.sequences,
+        }
+    }
+}
+
+/// Returns an upper bound of the jobs that a queue has finished since its backup. A job without a delivery is not finished.
+fn count_deliveries(
+    backup: &StreamBackup,
+    running: &StreamBackup,
+    retention: RetentionPolicy,
+) -> u64 {
+    let since_backup = |consumer: &Consumer| {
+        let saved = backup
+            .consumers
+            .iter()
+            .find(|saved| saved.name == consumer.name);
+        let then = saved.map_or(0, |saved| saved.state.delivered.consumer);
+        // A consumer that was created again has lost its count.
+        consumer
+            .state
+            .delivered
+            .consumer
+            .checked_sub(then)
+            .unwrap_or(u64::MAX)
+    };
+    let consumers = running.consumers.iter();
+    if retention == RetentionPolicy::WorkQueue {
+        return consumers.map(since_backup).fold(0, u64::saturating_add);
+    }
+    // An interest stream drops a message that no consumer selects, and keeps one until all others have finished it.
+    let everything = filter_patterns(&Map::new());
+    let unfiltered = consumers.filter(|consumer| filter_patterns(&consumer.config) == everything);
+    unfiltered.map(since_backup).min().unwrap_or(u64::MAX)
+}

@@ -1,0 +1,91 @@
+//! Takes from a plan what `triage --apply` does step by step: all but the repairs of streams, which it plans as a whole.
+
+use super::commands::Commands;
+use super::finding::Findings;
+use super::measure::{Measure, Question};
+use super::outage::Outage;
+use super::problem::Problem;
+use super::result::{Action, ServerSteps, Step};
+use super::wording::word;
+
+pub(super) fn find_server_steps(
+    commands: Commands<'_>,
+    findings: &Findings,
+    outage: &Outage,
+    measures: &[Measure],
+) -> ServerSteps {
+    let steps_of = |measures: &[Measure]| -> Vec<Step> {
+        let mut steps = word(commands, findings, &for_servers(measures));
+        steps.retain(|step| step.action != Action::TriageAgain);
+        steps
+    };
+    let servers_work = matches!(Problem::of(outage), Problem::None | Problem::FullAccounts);
+    // A plan for working servers pushes the JWTs last before its restores.
+    let jwts = measures
+        .iter()
+        .position(|measure| *measure == Measure::UpdateJwts);
+    let (preparations, others) = measures.split_at(
+        jwts.filter(|_| servers_work)
+            .map_or(measures.len(), |index| index + 1),
+    );
+    ServerSteps {
+        servers_work,
+        preparations: steps_of(preparations),
+        others: steps_of(others),
+    }
+}
+
+fn for_servers(measures: &[Measure]) -> Vec<Measure> {
+    let kept = measures.iter().enumerate().filter_map(|(index, measure)| {
+        if let Measure::Decide {
+            question,
+            streams,
+            remedy,
+        } = measure
+        {
+            let remedy = for_servers(remedy);
+            let needs_disks = remedy
+                .iter()
+                .any(|measure| matches!(measure, Measure::Salvage(_)));
+            return (question.is_about_servers() || needs_disks).then(|| Measure::Decide {
+                question: *question,
+                streams: streams.clone(),
+                remedy,
+            });
+        }
+        // A repair keeps what clients write. But a restart empties a stream in memory after its backup.
+        let precedes_backup = matches!(measures.get(index + 1), Some(Measure::BackUp(_)));
+        if *measure == Measure::UpdateJwts {
+            Some(Measure::PushJwts)
+        } else if measure.repairs_streams()
+            || (matches!(measure, Measure::StopClients(_)) && !precedes_backup)
+        {
+            None
+        } else {
+            Some(measure.clone())
+        }
+    });
+    kept.collect()
+}
+
+impl Measure {
+    fn repairs_streams(&self) -> bool {
+        matches!(
+            self,
+            Self::RestoreSalvages
+                | Self::Restore(_)
+                | Self::RestoreOtherHistory(_)
+                | Self::RepublishBackups(_)
+                | Self::RestorePositions(_)
+        )
+    }
+}
+
+impl Question {
+    fn is_about_servers(self) -> bool {
+        matches!(
+            self,
+            Self::DamagedReplica | Self::StuckStreams | Self::StuckServers | Self::NoMetaLeader
+        )
+    }
+}
