@@ -602,6 +602,8 @@ cases! {
     #[ignore = "slow"]
     many_lost_streams_take_one_question,
     repeated_work_alone_gives_0,
+    #[ignore = "slow"]
+    new_mirror_that_has_caught_up_gets_its_older_messages,
     rollback_keeps_what_clients_have_done_since,
     queue_that_would_repeat_its_jobs_refuses_the_plan,
     #[ignore = "slow"]

@@ -16,7 +16,7 @@ const MAX_ROWS: usize = 12;
 
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct PlanReport {
-    streams: Vec<Forecast>,
+    pub(crate) streams: Vec<Forecast>,
     consumers: Vec<ConsumerForecast>,
     /// The streams whose consumers have repeated their work.
     accepted_repeats: Vec<String>,

@@ -77,7 +77,8 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
             file.elapsed(),
         );
         ui::print(&serde_json::to_string_pretty(&result)?)?;
-    } else if let Some(table) = report.table().filter(|_| outcome.is_err()) {
+    } else if let Some(table) = report.table().filter(|_| JournalFile::exists()) {
+        // A recovery that has ended has printed its table, and removed its journal.
         operator.tell(&format!("\n{table}"))?;
     }
     outcome.map_err(|failure| {
@@ -260,7 +261,6 @@ impl Recovery<'_> {
         let allowances = self.arguments.allow.allowances();
         let exit = Conclusion::new(&triage.findings, &allowances).exit();
         if exit != Exit::Done {
-            self.report.counts.clear();
             return Err(Failure::new(
                 exit,
                 "a check that could reveal a loss has not run",

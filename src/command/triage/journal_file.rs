@@ -65,6 +65,7 @@ impl JournalFile {
             return Err(invalid(Exit::Refused, reason));
         }
         file.migrate(&document);
+        file.journal.reopen();
         Ok(Some(file))
     }
 

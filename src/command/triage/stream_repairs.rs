@@ -59,7 +59,7 @@ impl StreamRepairs<'_> {
     }
 
     pub(super) async fn carry_out(&mut self, work: &[StreamWork]) -> Result<(), Failure> {
-        let plan = self.make_plan(work).await?;
+        let mut plan = self.make_plan(work).await?;
         let is_agreed = |label: &str| self.file.journal.streams.contains_key(label);
         let needs_agreement = plan.report.needs_agreement(is_agreed);
         if needs_agreement || plan.report.has_remarks() {
@@ -72,6 +72,9 @@ impl StreamRepairs<'_> {
         if needs_agreement && !is_empty {
             self.operator.get_agreement("this plan").await?;
         }
+        self.operator
+            .unless_stopped(plan.raise_limits(self.arguments))
+            .await?;
         plan.add_to(&mut self.file.journal, work);
         if needs_agreement || JournalFile::exists() {
             self.file.save()?;

@@ -1,5 +1,6 @@
 //! Opens the backup of a stream, verifies it, and provides its content.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::{Map, Value};
@@ -125,6 +126,20 @@ impl StreamBackup {
         let config = self.config()?;
         let resumption = Resumption::read(&self.archive, &self.scan, config, consumers, reports)?;
         Ok(resumption.into_consumers(true))
+    }
+
+    /// Returns the consumers that have another creation time in an `earlier` backup. Only manifests show that: an archive has no
+    /// such time, or that at which one replica has made its files.
+    pub(crate) fn find_recreated_consumers(&self, earlier: &Self) -> BTreeSet<String> {
+        let (Some(now), Some(then)) = (&self.files.manifest, &earlier.files.manifest) else {
+            return BTreeSet::new();
+        };
+        let recreated = now.consumers_created.iter().filter(|(name, created)| {
+            then.consumers_created
+                .get(*name)
+                .is_some_and(|before| before != *created)
+        });
+        recreated.map(|(name, _)| name.clone()).collect()
     }
 
     /// Makes the scan describe these messages of the archive and its supplement, and the current consumers.

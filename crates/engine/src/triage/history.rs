@@ -100,7 +100,9 @@ impl Stream<'_> {
         let loss = self
             .absences()
             .find(|absence| absence.kind == AbsenceKind::MessagesGone && absence.is_major())?;
-        if seen.info.mirror.is_some()
+        // A mirror without a lag advances only because clients publish.
+        let mirror = seen.info.mirror.as_ref();
+        if mirror.is_some_and(|mirror| mirror.lag > 0 || mirror.last_seen().is_none())
             && self
                 .situation
                 .seen_first(self.key)

@@ -1,13 +1,13 @@
 //! Says what a recovery can do for each stream, and which backups it needs for that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::commands::Commands;
 use super::evidence::{BackupPlace, Evidence, LostPosition, Remedy};
 use super::finding::Finding;
 use super::links::resolve_saved;
 use super::outage::Need;
-use super::result::Case;
+use super::result::{Case, StreamTriage, Triage};
 use super::stream::Stream;
 use crate::audit::{Absence, Backup, BackupContent};
 use crate::backup::{Baseline, MESSAGE_ARCHIVES_SINCE, has_marker, restore_subjects};
@@ -173,5 +173,23 @@ impl<'a> Stream<'a> {
             Some((name.header_key(), situation.label(&upstream)))
         });
         upstreams.collect()
+    }
+}
+
+impl Triage {
+    /// Whether a damaged stream has a mirror or source, or is one.
+    pub fn has_repair_of_copies(&self) -> bool {
+        let is_damaged = |stream: &&StreamTriage| {
+            matches!(stream.evidence.remedy, Remedy::Backups | Remedy::Mirror)
+        };
+        let upstreams = self
+            .streams
+            .iter()
+            .flat_map(|stream| stream.evidence.upstreams.values());
+        let upstreams: BTreeSet<_> = upstreams.collect();
+        let mut damaged = self.streams.iter().filter(is_damaged);
+        damaged.any(|stream| {
+            !stream.evidence.upstreams.is_empty() || upstreams.contains(&stream.label())
+        })
     }
 }

@@ -33,6 +33,10 @@ pub(super) struct Plan {
     pub(super) connections: BTreeMap<String, Connection>,
     /// The exports of restore points last as long as the plan.
     _backups: Vec<Source>,
+    /// The streams of the request.
+    request: Vec<SystemStream>,
+    /// The plan from before the limits were raised. This one reads its merged backups.
+    earlier: Option<RecoveryPlan>,
 }
 
 /// A stream with its open backups.
@@ -76,13 +80,7 @@ impl Plan {
             streams.push(opened.stream);
             backups.extend(opened.backups);
         }
-        let request = RecoveryRequest {
-            streams: &streams,
-            connections: &connections,
-            allowances: &arguments.allow.allowances(),
-            work_directory: &std::env::current_dir()?,
-        };
-        let plan = RecoveryPlan::new(request).await?;
+        let plan = plan_streams(arguments, &streams, &connections).await?;
 
         let mut consumers = Vec::new();
         for stream in &triage.streams {
@@ -111,7 +109,48 @@ impl Plan {
             consumers,
             connections,
             _backups: backups,
+            request: streams,
+            earlier: None,
         })
+    }
+
+    /// Stops the loss by lowered limits, and gathers what they have removed since the plan was made.
+    pub(super) async fn raise_limits(&mut self, arguments: &Arguments) -> Result<(), Failure> {
+        let raised = self.streams.raise_limits().await?;
+        if raised.is_empty() {
+            return Ok(());
+        }
+        for stream in self
+            .request
+            .iter_mut()
+            .filter(|stream| raised.contains(&stream.label))
+        {
+            if let Some((loss, merged)) = stream
+                .loss
+                .as_mut()
+                .zip(self.streams.backup_of(&stream.label))
+            {
+                loss.source = LossSource::Backups(vec![merged.to_owned()]);
+            }
+        }
+        let mut plan = plan_streams(arguments, &self.request, &self.connections).await?;
+        let earlier = self
+            .streams
+            .forecasts
+            .iter()
+            .filter(|forecast| raised.contains(&forecast.stream));
+        for earlier in earlier {
+            if let Some(forecast) = plan
+                .forecasts
+                .iter_mut()
+                .find(|forecast| forecast.stream == earlier.stream)
+            {
+                forecast.gone = [forecast.gone, earlier.gone].into_iter().sum();
+            }
+        }
+        self.report.streams.clone_from(&plan.forecasts);
+        self.earlier = Some(std::mem::replace(&mut self.streams, plan));
+        Ok(())
     }
 
     /// Records that the user has agreed.
@@ -165,6 +204,20 @@ impl Plan {
             )),
         }
     }
+}
+
+async fn plan_streams(
+    arguments: &Arguments,
+    streams: &[SystemStream],
+    connections: &BTreeMap<String, Connection>,
+) -> Result<RecoveryPlan, Failure> {
+    let request = RecoveryRequest {
+        streams,
+        connections,
+        allowances: &arguments.allow.allowances(),
+        work_directory: &std::env::current_dir()?,
+    };
+    Ok(RecoveryPlan::new(request).await?)
 }
 
 async fn open_stream(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from pathlib import Path
 
@@ -145,18 +146,27 @@ async def known_gap_gives_12_and_a_dry_run_changes_nothing(path: Path) -> None:
 
 
 async def lowered_limit_returns_and_a_later_edit_stays(path: Path) -> None:
+    """The limit keeps evicting messages while the question is open."""
     async with shop_servers(path, NEWEST) as servers:
         shop = await start(servers)
-        await shop.create("ORDERS", max_msgs=500)
-        payloads = await publish(shop, "ORDERS", 30)
+        await create_family(shop, {"COPY": MIRRORING})
+        await update(shop, "ORDERS", max_msgs=500)
+        payloads = await publish_to_all(shop, 30, "COPY")
         await back_up(servers)
         await update(shop, "ORDERS", max_msgs=10)
         await update(shop, "ORDERS", description="edited")
+        payloads += await publish_to_all(shop, 5, "COPY")
 
-        await recover(servers, 0, "gets the setting max_msgs = 500")
+        with terminal(servers, f"{APPLY} {servers.logins()}") as session:
+            assert "max_msgs = 500" in str(await session.next_question())
+            for _ in range(5):
+                payloads += await publish_to_all(shop, 5, "COPY")
+            session.answer("y")
+            assert not await session.next_question(), session.output
+            assert await session.exit_code() == 0, session.output
         config = (await shop.api("STREAM.INFO.ORDERS"))["config"]
         assert (config["max_msgs"], config["description"]) == (500, "edited"), config
-        await expect_family(servers, shop, payloads)
+        await expect_family(servers, shop, payloads, "COPY")
 
 
 async def two_purges_are_undone_by_one_plan(path: Path) -> None:
@@ -265,3 +275,33 @@ async def rollback_keeps_what_clients_have_done_since(path: Path) -> None:
         await recover(servers, 0)
         assert await shop.read("KV_carts") == ["2", "3", "4", "5", "6"]
         assert await consume(shop, "JOBS", 18) == jobs[10:]
+
+
+async def new_mirror_that_has_caught_up_gets_its_older_messages(path: Path) -> None:
+    async def keep_publishing() -> None:
+        while True:
+            await publish(shop, "ORDERS", 1)
+            await asyncio.sleep(0.1)
+
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await create_family(shop, {"COPY": MIRRORING})
+        await update(shop, "ORDERS", max_msgs=50)
+        payloads = []
+        for _ in range(5):
+            payloads += await publish_to_all(shop, 40, "COPY")
+        await back_up(servers)
+        await shop.api("STREAM.DELETE.COPY")
+        await shop.api("STREAM.CREATE.COPY", {"name": "COPY"} | MIRRORING)
+        await shop.wait_for("COPY", payloads[-50:])
+
+        publisher = asyncio.create_task(keep_publishing())
+        try:
+            triage = await servers.run(
+                f"lifeboat triage --backups b {servers.logins()}"
+            )
+            assert "copying its upstream again" not in triage.stdout, triage
+            await recover(servers, 0)
+        finally:
+            publisher.cancel()
+        assert (await shop.read("COPY"))[:200] == payloads

@@ -35,9 +35,7 @@ async def mirror_is_the_only_source_without_a_backup(path: Path) -> None:
         payloads = await create_mirrored(shop, 20) + await create_again(shop, 3)
 
         code, output = await attend(servers)
-        assert (code, last_table(output)) == (0, {"ORDERS": Row(20, 3, NOTHING)}), (
-            output
-        )
+        assert (code, last_table(output)["ORDERS"]) == (0, Row(20, 3, NOTHING)), output
         assert await shop.read("ORDERS") == payloads
         await shop.wait_for("COPY", payloads)
 
@@ -52,9 +50,7 @@ async def mirror_that_is_ahead_gives_its_messages_back(path: Path) -> None:
         payloads += await create_again(shop, 8)
 
         code, output = await attend(servers)
-        assert (code, last_table(output)) == (0, {"ORDERS": Row(25, 8, NOTHING)}), (
-            output
-        )
+        assert (code, last_table(output)["ORDERS"]) == (0, Row(25, 8, NOTHING)), output
         assert await shop.read("ORDERS") == payloads
         await shop.wait_for("COPY", payloads)
 

@@ -140,11 +140,17 @@ async def objects_of_other_clients_return_whole(path: Path) -> None:
         await js.publish(f"$O.files.C.{nuid}", b"")
         meta = json.loads((await js.get_last_msg("OBJ_files", subject)).data or b"")
         await js.publish(subject, json.dumps(meta | {"description": "signed"}).encode())
+        empty = meta | {"name": "b", "nuid": "empty", "size": 0, "chunks": 0}
+        await js.publish("$O.files.C.empty", b"")
+        await js.publish("$O.files.M.Yg==", json.dumps(empty).encode())
         await servers.expect(0, f"backup stream OBJ_files b {SHOP}")
 
-        for repair in (KEEP, f"restore objects b a {SHOP}"):
+        for repair in (KEEP, f"restore objects b a b {SHOP}"):
             await shop.api("STREAM.PURGE.OBJ_files")
             await servers.expect(0, repair)
+            await js.get_last_msg(
+                "OBJ_files", f"$O.files.C.{(await store.get_info('b')).nuid}"
+            )
             assert (await store.get_info("a")).description == "signed"
         chunks = await js.get_msg(
             "OBJ_files", (await js.stream_info("OBJ_files")).state.first_seq

@@ -59,6 +59,11 @@ impl ObjectMeta {
         (self.chunks > 0 && !self.deleted).then(|| self.chunk_subject_for(&self.nuid))
     }
 
+    /// Returns where an empty object has the chunk that nats.net adds, and waits for when it reads the object.
+    pub fn empty_chunk_subject(&self) -> Option<String> {
+        (self.chunks == 0 && !self.deleted).then(|| self.chunk_subject_for(&self.nuid))
+    }
+
     pub fn chunk_subject_for(&self, id: &str) -> String {
         format!("$O.{}.C.{id}", self.bucket)
     }

@@ -1,5 +1,7 @@
 //! The state of a merge between its steps.
 
+use std::collections::BTreeSet;
+
 use super::placement::Placement;
 use super::progress::History;
 use super::report::MergeReport;
@@ -19,6 +21,7 @@ pub(super) struct Addition {
     pub(super) earlier: Sequences,
     /// See [`Layout::shared_end`](super::progress::Layout::shared_end).
     pub(super) shared_end: u64,
+    pub(super) recreated: BTreeSet<String>,
     /// The live messages that may leave for a later one of their subject.
     pub(super) replaceable: Sequences,
     pub(super) report: MergeReport,

@@ -189,6 +189,7 @@ impl Merge {
             shared_end: (alignment.common.max())
                 .filter(|_| reuses_sequences && self.rules.model.meaning == Meaning::Jobs)
                 .unwrap_or(0),
+            recreated: replaced.find_recreated_consumers(&self.backup),
             replaceable: Sequences::new(),
             report: MergeReport {
                 meaning: Some(self.rules.model.meaning),
@@ -304,6 +305,7 @@ impl Merge {
             lacking: &addition.lacking,
             saved_end: self.end.last_sequence,
             shared_end: addition.shared_end,
+            recreated: &addition.recreated,
         };
         let all = &addition.live | &addition.lacking;
         Ok(MergedConsumers::of(

@@ -4,7 +4,7 @@
 //! work: one job that fails 40 times looks like 40 finished jobs. So a consumer at 50 of 100 saved messages receives 51 to 100 again.
 //! If it has also finished newer messages, those 50 become pending, and the server delivers them first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::Placement;
 use crate::backup::undo::content::{after, up_to};
@@ -37,6 +37,8 @@ pub(super) struct Layout<'a> {
     pub(super) saved_end: u64,
     /// For a queue that was rolled back, the last job that it still shares with the backup. Otherwise 0.
     pub(super) shared_end: u64,
+    /// The consumers that were created again after the backup.
+    pub(super) recreated: &'a BTreeSet<String>,
 }
 
 /// What a live consumer has done, and what waits for it.
@@ -76,6 +78,7 @@ impl Progress {
         let lacking = layout.lacking & matching;
         let wanted = find_wanted(&consumer, saved, &lacking, layout);
         let finished_again = saved
+            .filter(|saved| !layout.recreated.contains(&saved.name))
             .map(|saved| find_finished_after_rollback(live, saved, &wanted, layout.shared_end));
         let finished_again = finished_again.unwrap_or_default();
         let wanted = wanted - &finished_again;
@@ -252,7 +255,7 @@ fn find_finished_after_rollback(
         .consumer
         .saturating_sub(then.delivered.consumer)
         + then.pending.len() as u64;
-    if live.created == saved.created && passed.len() <= deliveries {
+    if passed.len() <= deliveries {
         passed
     } else {
         Sequences::new()

@@ -39,6 +39,36 @@ pub trait RecoveryProgress: Sync {
 }
 
 impl RecoveryPlan {
+    /// Gives the running streams their saved limits back, and returns their labels. Such a stream has kept losing messages since
+    /// this plan was made, so only a new plan finds those in its copies.
+    ///
+    /// # Errors
+    /// If a server rejects a limit.
+    pub async fn raise_limits(&self) -> Result<Vec<String>> {
+        let mut labels = Vec::new();
+        for repair in self
+            .groups
+            .iter()
+            .flatten()
+            .filter(|repair| !repair.limits.is_empty())
+        {
+            let Repair {
+                connection, name, ..
+            } = repair;
+            let failed = || BackupError::request(format!("raising the limits of {}", repair.label));
+            let mut config = connection.leader_info(name).await.map_err(failed())?.config;
+            for (field, value) in &repair.limits {
+                config[field] = value.clone();
+            }
+            connection
+                .update_stream(name, &config)
+                .await
+                .map_err(failed())?;
+            labels.push(repair.label.clone());
+        }
+        Ok(labels)
+    }
+
     /// Returns the result of each repair, by the label of its stream. A failure stops only the copies of that stream.
     ///
     /// # Errors

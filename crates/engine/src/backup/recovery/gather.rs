@@ -41,6 +41,8 @@ struct Extension {
     running: Option<StreamBackup>,
     /// Mirrors come first, because they have the original times.
     witnesses: Vec<Witness>,
+    /// Whether a lowered limit is still removing messages of the running stream, so that the backup has to keep them.
+    is_draining: bool,
     scratch: PathBuf,
 }
 
@@ -77,6 +79,7 @@ impl Member<'_> {
             backup: newest,
             running: self.running.clone(),
             witnesses,
+            is_draining: self.loss().is_some_and(|loss| loss.has_lowered_limit),
             scratch: self.scratch.clone(),
         };
         let mut gathered = run_blocking(move || extension.apply()).await??;
@@ -88,7 +91,7 @@ impl Member<'_> {
             .collect();
         let first = backups.first().unwrap_or(&gathered.backup).clone();
         later.remove(0);
-        if self.placeholder().is_none() && self.info().is_none_or(|_| self.is_interrupted()) {
+        if self.placeholder().is_none() && !self.is_in_service() {
             later.extend(self.saved_streams());
         }
         let family = if self.info().is_none() {
@@ -171,9 +174,11 @@ impl Extension {
             .zip(&tails)
             .filter(|(witness, _)| fork.is_some() || witness.link.keeps_subjects());
         let origins = counted.filter_map(|(_, tail)| Some(tail.messages.last()?.origin));
+        let continuing = self.running.as_ref().filter(|_| fork.is_none());
+        let draining = continuing.filter(|_| self.is_draining);
+        let origins = origins.chain(draining.and_then(|running| running.scan.live.max()));
         let last_sequence = origins.fold(end.sequence, u64::max);
         let (continuation, from_copies) = self.continue_until(last_sequence, fork, &tails)?;
-        let continuing = self.running.as_ref().filter(|_| fork.is_none());
         let known = continuation.times_ns.keys().collect();
         let gap = Gap::find(&self.backup, &known, last_sequence, continuing)?;
 

@@ -115,6 +115,10 @@ impl<'a> Member<'a> {
         self.placeholder().is_some() || self.info().is_some_and(is_unfinished)
     }
 
+    pub(super) fn is_in_service(&self) -> bool {
+        self.info().is_some() && !self.is_interrupted()
+    }
+
     /// A restore merges the saved streams that a placeholder names.
     pub(super) fn placeholder(&self) -> Option<&'a StreamInfo> {
         self.target.stream(&placeholder_of(&self.stream.name))

@@ -14,6 +14,7 @@ mod execute;
 mod forecast;
 mod gap;
 mod gather;
+mod limits;
 mod member;
 mod plan;
 mod repair;

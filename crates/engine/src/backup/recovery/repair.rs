@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::forecast::{Change, Forecast};
 use super::gap::Bounds;
 use super::gather::{Gathered, Witness};
+use super::limits::find_lowered;
 use super::member::Member;
 use super::request::LossSource;
 use crate::backup::blocking::run_blocking;
@@ -27,7 +28,9 @@ use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::model::finding::{Allowances, Kind, topics};
 use lifeboat_archive::internal::time_text;
 
-const LIMITS: [&str; 4] = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_age"];
+/// A copy takes 15 to 35 seconds to notice that its upstream was replaced (measured on 2.15.1), and a restored one connects at once.
+/// So a copy up to this size is replaced even if it fits, unless it has publishers of its own.
+const QUICK_REPLACEMENT_BYTES: u64 = 64 << 20;
 const NANOSECONDS: i64 = 1_000_000_000;
 
 /// A stream as it will be.
@@ -45,6 +48,8 @@ pub(super) struct Repair {
     pub(super) connection: Connection,
     pub(super) backup: StreamBackup,
     pub(super) overrides: Overrides,
+    /// The saved values of the limits that are still removing its messages.
+    pub(super) limits: Vec<(String, Value)>,
     /// It has no upstreams, because those change before the restore.
     pub(super) family: Family,
     /// The links that the restore realigns.
@@ -109,12 +114,18 @@ impl Member<'_> {
                 .get(label)
                 .is_some_and(|upstream| upstream.repair.is_some())
         });
-        let restarts = self.target.restarts_sources()
-            && links
-                .iter()
-                .any(|own| !own.link.is_mirror() && repaired_upstreams.contains(&own.upstream));
+        let mut repaired_links = links
+            .iter()
+            .filter(|own| repaired_upstreams.contains(&own.upstream));
+        let is_disconnected = repaired_links.clone().next().is_some();
+        let restarts =
+            self.target.restarts_sources() && repaired_links.any(|own| !own.link.is_mirror());
         outcome.forecast = self.describe(&gathered, &merged, &overrides, restarts)?;
-        if outcome.forecast.change == Change::None {
+        let is_optional = outcome.forecast.change == Change::None;
+        let is_quick =
+            merged.backup.bytes() <= QUICK_REPLACEMENT_BYTES && !outcome.forecast.pauses_writes;
+        if is_optional && !(is_disconnected && is_quick && merged.realignment.only_copies == 0) {
+            outcome.forecast.pauses_writes = false;
             return Ok(outcome);
         }
 
@@ -123,6 +134,11 @@ impl Member<'_> {
             name: self.stream.name.clone(),
             connection: self.target.connection.clone(),
             backup: gathered.backup,
+            limits: if self.is_in_service() {
+                self.find_lowered_limits()?
+            } else {
+                Vec::new()
+            },
             overrides,
             family: Family {
                 upstreams: Vec::new(),
@@ -137,7 +153,13 @@ impl Member<'_> {
             allowances: relations.allowances.clone(),
             plan: None,
         };
-        let warnings = repair.check(self.target, family, relations.harms).await?;
+        let warnings = match repair.check(self.target, family, relations.harms).await {
+            Err(_) if is_optional => return Ok(outcome),
+            checked => checked?,
+        };
+        if is_optional {
+            outcome.forecast.change = Change::Realign;
+        }
         outcome.forecast.warnings.extend(warnings);
         outcome.forecast.detaches_sources = repair.links.iter().any(|own| !own.link.is_mirror());
         Ok(Outcome {
@@ -173,19 +195,22 @@ impl Member<'_> {
 
     /// The limits from before the accident return. All other settings stay as they are now.
     fn choose_settings(&self) -> Result<Overrides> {
-        let mut overrides = Overrides::default();
-        let Some(loss) = self.loss() else {
-            return Ok(overrides);
-        };
-        if let Some(saved) = self.backups.first().filter(|_| loss.has_lowered_limit) {
-            overrides.set = find_lowered(saved.config()?, &self.config()?);
+        let mut set = self.find_lowered_limits()?;
+        if self.loss().is_some_and(|loss| loss.leaves_memory) {
+            set.push((String::from("storage"), Value::from("file")));
         }
-        if loss.leaves_memory {
-            overrides
-                .set
-                .push((String::from("storage"), Value::from("file")));
+        Ok(Overrides {
+            set,
+            ..Overrides::default()
+        })
+    }
+
+    fn find_lowered_limits(&self) -> Result<Vec<(String, Value)>> {
+        let was_accident = self.loss().is_some_and(|loss| loss.has_lowered_limit);
+        match self.backups.first().filter(|_| was_accident) {
+            Some(saved) => Ok(find_lowered(saved.config()?, &self.config()?)),
+            None => Ok(Vec::new()),
         }
-        Ok(overrides)
     }
 
     async fn merge(
@@ -204,9 +229,12 @@ impl Member<'_> {
             family: family.clone(),
         };
         let merge = Merge::begin(backup.clone(), request, &self.scratch).await?;
-        let is_running = !self.is_interrupted() && self.info().is_some();
         let merge = merge
-            .add(&self.target.connection, &running.files.path, is_running)
+            .add(
+                &self.target.connection,
+                &running.files.path,
+                self.is_in_service(),
+            )
             .await?;
         merge.finish().await
     }
@@ -264,8 +292,7 @@ impl Member<'_> {
             Change::None
         };
         let settings = StreamConfig::of(&config);
-        forecast.pauses_writes = matches!(forecast.change, Change::Replace | Change::Realign)
-            && settings.subjects().next().is_some();
+        forecast.pauses_writes = self.info().is_some() && settings.subjects().next().is_some();
         // A copy gets from its upstreams what it has received after its backup.
         if !settings.is_copy() {
             self.add_losses(&mut forecast, gathered, merged);
@@ -350,25 +377,4 @@ pub(super) async fn read_upstream(
     Ok(Arc::new(
         run_blocking(move || link.with_upstream(&upstream)).await??,
     ))
-}
-
-/// Returns the saved values of the settings that now remove more messages.
-fn find_lowered(saved: &Map<String, Value>, current: &Map<String, Value>) -> Vec<(String, Value)> {
-    let limit = |config: &Map<String, Value>, field: &str| {
-        let stated = config.get(field).and_then(Value::as_u64);
-        stated.filter(|limit| *limit > 0).unwrap_or(u64::MAX)
-    };
-    let lowered = LIMITS
-        .into_iter()
-        .filter(|field| limit(current, field) < limit(saved, field));
-    let became_queue = StreamConfig::of(current).is_queue() && !StreamConfig::of(saved).is_queue();
-    let fields = lowered.chain(became_queue.then_some("retention"));
-    fields
-        .map(|field| {
-            (
-                field.to_owned(),
-                saved.get(field).cloned().unwrap_or_default(),
-            )
-        })
-        .collect()
 }

@@ -112,7 +112,14 @@ fn upload_of(
         .filter(|_| object.place == Place::Backup)?;
     let chunks = match meta.chunk_subject() {
         Some(subject) => &situation.saved.chunks.get(&subject)?[..],
-        None => &[],
+        None => {
+            let subject = meta.empty_chunk_subject().unwrap_or_default();
+            situation
+                .saved
+                .chunks
+                .get(&subject)
+                .map_or(&[][..], Vec::as_slice)
+        }
     };
     let bytes: u64 = chunks.iter().map(|chunk| chunk.payload_bytes as u64).sum();
     // If the size is a multiple of that of a chunk, nats.net adds an empty chunk, and does not count it.

@@ -28,7 +28,7 @@ pub(crate) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result
     // An update by nats.js leaves the earlier metadata of an object in the store.
     let mut whole_objects = HashSet::new();
     for (sequence, meta) in metas {
-        let Some(subject) = meta.chunk_subject() else {
+        let Some(subject) = meta.chunk_subject().or_else(|| meta.empty_chunk_subject()) else {
             continue;
         };
         let own = chunks.remove(subject.as_bytes()).unwrap_or_default();

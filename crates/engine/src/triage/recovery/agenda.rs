@@ -10,6 +10,8 @@ use lifeboat_archive::internal::model::finding::topics;
 
 /// How long the repairs wait for streams whose servers are still settling, so that one plan has all of them.
 const SETTLING: Duration = Duration::from_secs(30);
+/// How long a copy gets to notice that its upstream is back.
+const RECONNECTION: Duration = Duration::from_secs(60);
 /// How long the servers get to repair themselves, as the steps say.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -109,13 +111,12 @@ pub fn next_stage(triage: &Triage, journal: &Journal, unchanged: Duration) -> St
     let is_odd = |stream: &StreamTriage| {
         stream.case < Case::Repairing && stream.evidence.remedy != Remedy::Time
     };
-    // A copy needs some seconds to notice that its upstream is back.
     let patience = match (
         triage.streams.iter().any(is_odd),
-        journal.streams.is_empty(),
+        journal.saved_streams.is_empty(),
     ) {
         (false, _) => PATIENCE,
-        (true, false) => SETTLING,
+        (true, false) => RECONNECTION,
         (true, true) => Duration::ZERO,
     };
     remaining(patience).map_or(Stage::Undecided, Stage::Wait)

@@ -100,6 +100,15 @@ impl Journal {
         given.chain(&self.declared_lost).cloned().collect()
     }
 
+    /// Prepares a journal for another run, which counts the replaced streams again, so that its table has all of them.
+    pub fn reopen(&mut self) {
+        for record in self.streams.values_mut() {
+            if record.state == RepairState::Ended && !record.saved.is_empty() {
+                record.state = RepairState::Restored;
+            }
+        }
+    }
+
     pub fn add_triage(&mut self, triage: &Triage) {
         let lacks_quorum = |stream: &&StreamTriage| {
             stream.case != Case::Unknown && stream.missing.contains(&Condition::Quorum)
