@@ -106,7 +106,7 @@ class Attendant(Operator):
             session.answer(await self.reply(question))
             if self.kill and not self.was_killed and self.kill.value in question:
                 self.was_killed = True
-                await asyncio.sleep(random.uniform(0.5, 4))
+                await self.witness.wait_for_restore(random.uniform(0.5, 4))
                 session.kill()
                 self.log("killed")
                 return True

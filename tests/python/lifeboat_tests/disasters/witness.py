@@ -52,6 +52,16 @@ class Witness:
             sighting = Sighting(now, {message.id for message in messages})
             self.sightings.setdefault(stream, []).append(sighting)
 
+    async def wait_for_restore(self, seconds: float) -> None:
+        """Returns when a server begins a restore, or after that time."""
+        before, deadline = self.count_restores(), time.monotonic() + seconds
+        while self.count_restores() == before and time.monotonic() < deadline:
+            await asyncio.sleep(0.02)
+
+    def count_restores(self) -> int:
+        logs = (server.log.read_text() for server in self.site.processes.values())
+        return sum(len(RESTORE.findall(log)) for log in logs)
+
     def first_restore_of(self, stream: str) -> float:
         """Returns a time from the logs of the servers, or infinity."""
         logs = (server.log.read_text() for server in self.site.processes.values())
