@@ -484,6 +484,7 @@ cases! {
     stream_that_began_again_follows_its_backup,
     old_disk_keeps_its_messages_and_gets_the_later_ones,
     newest_value_of_a_key_wins,
+    source_of_a_bucket_overwrites_no_newer_value,
     limits_evict_the_oldest_or_refuse_the_restore,
     #[ignore = "slow"]
     killed_replacement_keeps_the_newer_messages,
@@ -527,6 +528,7 @@ cases! {
     #[ignore = "slow"]
     objects_return_whole_and_leave_no_chunks,
     object_without_room_is_refused_as_a_whole,
+    interrupted_object_leaves_no_chunks,
     objects_of_other_clients_return_whole,
     key_keeps_its_remaining_time_and_a_rejected_one_is_not_counted,
     #[ignore = "slow"]

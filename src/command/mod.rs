@@ -126,7 +126,6 @@ async fn dispatch(command: Command) -> Outcome {
         }
         Command::Audit(options) => unless_interrupted(audit::run(*options)).await,
         Command::Accept(options) => Box::pin(unless_interrupted(accept::run(*options))).await,
-        Command::Republish(options) => Box::pin(unless_interrupted(republish::run(*options))).await,
         Command::Triage(options) if options.apply => Box::pin(triage::apply::run(*options)).await,
         Command::Triage(options) => unless_interrupted(triage::run(*options)).await,
         Command::Config(config) => unless_interrupted(configure(*config)).await,
@@ -138,6 +137,7 @@ async fn dispatch(command: Command) -> Outcome {
         }
         Command::Restore(Restore::Stream(options)) => restore::stream::run(*options).await,
         Command::Restore(Restore::Account(options)) => restore::account::run(*options).await,
+        Command::Republish(options) => Box::pin(republish::run(*options)).await,
         Command::Restore(Restore::Keys(options)) => {
             Box::pin(restore::values::run(*options, BucketKind::Keys)).await
         }

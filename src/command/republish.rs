@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use futures_util::FutureExt as _;
 use lifeboat_repository::internal::Purpose;
 
 use super::beside::Alternative;
 use super::conclusion::Conclusion;
 use super::drill_backups::refuse_backup_of_drill;
+use super::interrupt::{interruption, supervise, unless};
 use super::other_account::refuse_other_account;
 use super::output::start_output;
 use super::repo_source::{Source, work_directory};
@@ -52,17 +54,29 @@ pub(super) async fn run(arguments: Republish) -> Outcome {
 
 impl Repair<'_> {
     pub(super) async fn run(self, mut options: RepublishOptions) -> Outcome {
-        let connection = connect::open(self.connect).await?;
-        let source = Source::of_stream_for(Purpose::Repair, self.backup, self.from).await?;
-        refuse_backup_of_drill(&source, &connection, self.drill_backup).await?;
-        refuse_other_account(&source, &connection, &self.allow.allowances()).await?;
-        source.announce(false)?;
-        let mut findings = source.findings_beside(&connection).await?;
+        let stop = interruption().shared();
+        let opening = async {
+            let connection = connect::open(self.connect).await?;
+            let source = Source::of_stream_for(Purpose::Repair, self.backup, self.from).await?;
+            refuse_backup_of_drill(&source, &connection, self.drill_backup).await?;
+            refuse_other_account(&source, &connection, &self.allow.allowances()).await?;
+            source.announce(false)?;
+            let findings = source.findings_beside(&connection).await?;
+            Ok((connection, source, findings))
+        };
+        let (connection, source, mut findings) = unless(stop.clone(), opening).await?;
         options.keep_old = source.keep_old(options.keep_old.as_deref());
 
         let repairs = Repairs::begin(&source);
         let progress = TransferProgress::new(self.can_draw);
-        let summary = republish(&connection, &source.path, &options, &progress).await;
+        let publishing = republish(
+            &connection,
+            &source.path,
+            &options,
+            &progress,
+            stop.clone().boxed(),
+        );
+        let summary = supervise(&connection, publishing).await;
         progress.clear();
         let alternative = Alternative {
             connection: &connection,
@@ -81,7 +95,7 @@ impl Repair<'_> {
             let scratch = work_directory(self.from.work_dir.as_deref());
             let counter = repairs.in_account(&connection);
             let counting = counter.count_republication(&summary.stream, republication, &scratch);
-            rows.push(counting.await);
+            rows.push(unless(stop, counting.map(Ok)).await?);
         }
         findings.extend(republish_findings(&summary, &options));
         let exit = Conclusion::new(&findings, &self.allow.allowances()).print(

@@ -137,6 +137,36 @@ async def newest_value_of_a_key_wins(path: Path) -> None:
             ]
 
 
+async def source_of_a_bucket_overwrites_no_newer_value(path: Path) -> None:
+    config = {"max_msgs_per_subject": 1, "allow_rollup_hdrs": True}
+    transform = {"src": "$KV.defaults.>", "dest": "$KV.site.>"}
+    source = {"name": "KV_defaults", "subject_transforms": [transform]}
+
+    async def expect_values(*expected: str) -> None:
+        async def probe() -> None:
+            assert [value for _, value in await values(shop, "KV_site")] == [*expected]
+
+        await until(probe)
+
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("KV_defaults", subjects=["$KV.defaults.>"], **config)
+        await shop.create(
+            "KV_site", subjects=["$KV.site.>"], sources=[source], **config
+        )
+        await put(shop, "$KV.defaults.color", "saved")
+        await expect_values("saved")
+        await servers.expect(0, f"backup stream KV_site b {SHOP}")
+        await put(shop, "$KV.defaults.limit", "copied")
+        await expect_values("saved", "copied")
+        await put(shop, "$KV.site.limit", "own")
+        await shop.api("STREAM.PURGE.KV_site", {"filter": "$KV.site.color"})
+
+        await servers.expect(15, KEEP, "restore keys")
+        await servers.expect(0, f"restore keys b '>' {SHOP}")
+        await expect_values("own", "saved")
+
+
 async def limits_evict_the_oldest_or_refuse_the_restore(path: Path) -> None:
     for discard in ("old", "new"):
         (path / discard).mkdir()

@@ -51,7 +51,7 @@ class Plain:
 
     async def create(self, stream: str, **config: object) -> None:
         if "mirror" not in config:
-            config["subjects"] = [f"{stream}.>"]
+            config.setdefault("subjects", [f"{stream}.>"])
         await self.api(f"STREAM.CREATE.{stream}", {"name": stream, **config})
 
     async def add_consumer(self, stream: str, name: str) -> None:

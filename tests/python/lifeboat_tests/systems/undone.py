@@ -8,6 +8,7 @@ import os
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
+from nats.js.api import ObjectMeta, ObjectMetaOptions
 from nats.js.kv import KeyValue
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
@@ -127,6 +128,34 @@ async def object_without_room_is_refused_as_a_whole(path: Path) -> None:
 
         await servers.expect(15, f"restore objects b old {SHOP}", "no room")
         assert list(await objects(shop)) == ["new"]
+
+
+async def interrupted_object_leaves_no_chunks(path: Path) -> None:
+    data = os.urandom(2_000_000)
+    restore = f"restore objects b video {SHOP}"
+
+    async def count_messages() -> int:
+        return int((await shop.api("STREAM.INFO.OBJ_files"))["state"]["messages"])
+
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        store = await shop.client.jetstream().create_object_store("files")
+        options = ObjectMetaOptions(max_chunk_size=400)
+        await store.put("video", data, ObjectMeta("video", options=options))
+        await servers.expect(0, f"backup stream OBJ_files b {SHOP}")
+        whole = await count_messages()
+        await store.delete("video")
+
+        process = await servers.spawn(f"lifeboat {restore}")
+        while await count_messages() == 1:
+            assert process.returncode is None
+        process.terminate()
+        assert await process.wait() == 130
+        assert await count_messages() == 1
+
+        await servers.expect(0, restore)
+        assert await objects(shop) == {"video": data}
+        assert await count_messages() == whole
 
 
 async def objects_of_other_clients_return_whole(path: Path) -> None:

@@ -27,6 +27,8 @@ pub(super) struct CopiedMessages {
     by_upstream: BTreeMap<String, Vec<CopiedMessage>>,
     /// A mirror with another history than its backup can't have both at their sequences.
     can_keep: bool,
+    /// Whether clients have published newer messages to the copy itself.
+    pub(super) has_own: bool,
 }
 
 /// The messages of the replaced stream that the restored one does not get from it.
@@ -53,6 +55,7 @@ impl CopiedMessages {
         let keys = UpstreamName::all_of(config).map(|name| (name.header_key(), Vec::new()));
         let mut by_upstream: BTreeMap<_, _> = keys.collect();
         let mirror_key = mirrored.map(UpstreamName::header_key);
+        let mut has_own = false;
         if !by_upstream.is_empty() {
             replaced.only(&alignment.newer).for_each(|message| {
                 let sequence = message.sequence;
@@ -65,6 +68,8 @@ impl CopiedMessages {
                         sequence,
                         upstream_sequence,
                     });
+                } else {
+                    has_own = true;
                 }
             })?;
         }
@@ -72,6 +77,7 @@ impl CopiedMessages {
         Ok(Self {
             by_upstream,
             can_keep: mirrored.is_none() || !alignment.has_parted,
+            has_own,
         })
     }
 

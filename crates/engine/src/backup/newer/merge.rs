@@ -102,6 +102,9 @@ impl Merge {
             Ok((self, replaced, alignment, copied))
         })
         .await??;
+        if copied.has_own && merge.copies_values_again(&replaced)? {
+            return Err(refusal(&stream, Obstacle::CopiesOverOwnValues));
+        }
         let dropped = copied.find_dropped(connection, &merge.request.config).await;
         let (merge, unclaimed) = run_blocking(move || -> Result<_> {
             let addition = merge.place(&replaced, &alignment, &dropped)?;
@@ -137,6 +140,13 @@ impl Merge {
             })
         })
         .await?
+    }
+
+    /// The sources of a merged bucket continue where they were at its backup.
+    fn copies_values_again(&self, replaced: &StreamBackup) -> Result<bool> {
+        Ok(self.rules.model.meaning == Meaning::Keys
+            && !self.request.family.is_intact
+            && replaced.files.source_positions()? != self.backup.files.source_positions()?)
     }
 
     fn place(

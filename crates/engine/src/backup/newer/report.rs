@@ -290,6 +290,9 @@ impl fmt::Display for Obstacle {
                 "the queue has {} that no consumer waits for, which the server would drop; purge them, or use `lifeboat republish`",
                 count(*messages, "message")
             ),
+            Self::CopiesOverOwnValues => f.write_str(
+                "its sources would copy older values over those that clients have written since the backup; use `lifeboat restore keys`",
+            ),
             Self::BeforeFirstSequence => f.write_str(
                 "the server would remove the messages before its first_seq; pass --set first_seq=0",
             ),

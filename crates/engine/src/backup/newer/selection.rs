@@ -66,6 +66,8 @@ pub(super) enum Obstacle {
     /// A queue has this many messages that no consumer waits for.
     DropsUnclaimed(u64),
     BeforeFirstSequence,
+    /// A source of a bucket would go back, although clients have written values of their own.
+    CopiesOverOwnValues,
 }
 
 /// What one look at each message shows.

@@ -22,10 +22,11 @@ mod values;
 
 use std::path::Path;
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
 use self::publication::Choice;
-use self::publish::Publisher;
+use self::publish::{Publisher, Stop};
 use self::situation::Situation;
 use super::Progress;
 use super::error::{BackupError, Result};
@@ -42,7 +43,8 @@ use lifeboat_archive::internal::time_text;
 pub use options::{BucketKind, RepublishOptions, Undo};
 pub use summary::{RepublishSummary, ValueCounts};
 
-/// Publishes in the order of the backup, and stops at the first error. A repeated call continues.
+/// Publishes in the order of the backup, and stops at the first error. A repeated call continues. At `stop`, it removes the chunks of
+/// an object that it has not completed.
 ///
 /// # Errors
 /// [`BackupError::NotRestorable`] if the stream can't take the messages. Nothing was published then.
@@ -51,11 +53,13 @@ pub fn republish<'a>(
     directory: &'a Path,
     options: &'a RepublishOptions,
     progress: &'a dyn Progress,
+    stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<RepublishSummary>> {
     Box::pin(async move {
+        let stop = &stop.shared();
         progress.phase("reading", None);
-        let backup = StreamBackup::open(directory).await?;
-        let situation = Situation::read(connection, &backup, options).await?;
+        let backup = unless(stop, StreamBackup::open(directory)).await?;
+        let situation = unless(stop, Situation::read(connection, &backup, options)).await?;
         let mut choice = match situation.model.meaning {
             Meaning::Events | Meaning::Jobs => events::choose(&situation),
             Meaning::Counters => counters::choose(&situation),
@@ -81,10 +85,21 @@ pub fn republish<'a>(
         if options.is_dry_run {
             return Ok(choice.summary);
         }
-        save_overwritten(connection, &backup, options, &mut choice).await?;
+        unless(
+            stop,
+            save_overwritten(connection, &backup, options, &mut choice),
+        )
+        .await?;
         progress.phase("sending", None);
-        publisher.publish(&backup, choice).await
+        publisher.publish(&backup, choice, stop).await
     })
+}
+
+async fn unless<T>(stop: &Stop<'_>, work: impl Future<Output = Result<T>>) -> Result<T> {
+    tokio::select! {
+        result = Box::pin(work) => result,
+        () = stop.clone() => Err(BackupError::Interrupted),
+    }
 }
 
 /// Backs the bucket up before a value or an object of a client is overwritten.

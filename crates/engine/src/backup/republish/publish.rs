@@ -3,6 +3,8 @@
 use std::collections::{BTreeSet, HashMap};
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -26,6 +28,8 @@ const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];
 const BAD_REQUEST: u16 = 400;
 /// How often a condition is tried while consumers remove the last message of its subject.
 const MAX_ATTEMPTS: usize = 5;
+
+pub(super) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
 
 pub(super) struct Publisher<'a> {
     connection: &'a Connection,
@@ -80,11 +84,12 @@ impl<'a> Publisher<'a> {
         mut self,
         backup: &StreamBackup,
         choice: Choice,
+        stop: &Stop<'_>,
     ) -> Result<RepublishSummary> {
         let mut summary = choice.summary;
         summary.published = 0;
         let published = self
-            .publish_all(backup, &choice.publications, &mut summary)
+            .publish_all(backup, &choice.publications, &mut summary, stop)
             .await;
         for subject in std::mem::take(&mut self.unnamed_chunks) {
             self.purge(&subject, &mut summary).await;
@@ -97,6 +102,7 @@ impl<'a> Publisher<'a> {
         backup: &StreamBackup,
         publications: &[Publication],
         summary: &mut RepublishSummary,
+        stop: &Stop<'_>,
     ) -> Result<()> {
         let origins = publications
             .iter()
@@ -115,6 +121,10 @@ impl<'a> Publisher<'a> {
 
         let mut read = (0, Bytes::new());
         for publication in publications {
+            // A request that is still under way could store a chunk after the purge.
+            if stop.clone().now_or_never().is_some() {
+                return Err(BackupError::Interrupted);
+            }
             let failed = BackupError::request(format!(
                 "publishing to {}, after {} other messages; repeat the command to continue",
                 publication.subject, summary.published
