@@ -18,6 +18,8 @@ cases! {
     #[ignore = "slow"]
     unusable_jwts_are_not_taken_for_lost_data,
     #[ignore = "slow"]
+    streams_of_the_global_account_move_to_a_named_one,
+    #[ignore = "slow"]
     single_server_gets_its_jwts_back,
     #[ignore = "slow"]
     backup_of_a_damaged_leader_is_incomplete,
@@ -484,6 +486,7 @@ cases! {
     stream_that_began_again_follows_its_backup,
     old_disk_keeps_its_messages_and_gets_the_later_ones,
     newest_value_of_a_key_wins,
+    mirror_that_is_ahead_of_a_new_stream_needs_the_plan,
     source_of_a_bucket_overwrites_no_newer_value,
     limits_evict_the_oldest_or_refuse_the_restore,
     #[ignore = "slow"]

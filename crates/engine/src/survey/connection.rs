@@ -16,7 +16,7 @@ const PARALLEL_LOGINS: usize = 16;
 /// The wait for a better server, after one has reported absent members.
 const CHOICE_WITHIN: Duration = Duration::from_millis(500);
 /// The account of clients on a server without accounts.
-const GLOBAL_ACCOUNT: &str = "$G";
+pub(crate) const GLOBAL_ACCOUNT: &str = "$G";
 
 /// A connection to the system account of a JetStream domain.
 #[derive(Debug, Clone)]

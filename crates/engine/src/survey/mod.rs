@@ -15,6 +15,7 @@ mod server;
 mod streams;
 mod watch;
 
+pub(crate) use connection::GLOBAL_ACCOUNT;
 pub use connection::SystemConnection;
 pub(crate) use health::Health;
 pub(crate) use imports::{Imports, find_imports};

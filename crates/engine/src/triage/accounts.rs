@@ -10,6 +10,13 @@ use super::finding::list;
 use super::result::{Action, NodeState, Step};
 use super::situation::UNKNOWN_ACCOUNT;
 use crate::audit::SavedSystem;
+use crate::survey::GLOBAL_ACCOUNT;
+
+/// The global account has no JWT, and no setting gives it JetStream beside named accounts.
+const MOVE_GLOBAL_STREAMS: &str = "The streams of $G are from before the servers had named accounts, and no client can reach them. \
+    Save them with `lifeboat salvage DISK... --account '$G' --out global`, from copies of the disks that have them. \
+    Put them into a named account with `lifeboat restore account global/* --allow other-account --context NAME`. \
+    When that has succeeded, remove them with `nats server account purge '$G'`.";
 
 impl Draft<'_> {
     pub(super) fn repair_accounts(&mut self) {
@@ -21,10 +28,14 @@ impl Draft<'_> {
                 .filter(|fault| *fault != UNKNOWN_ACCOUNT)
             {
                 lacking.remove(id);
-                let text = format!(
-                    "Account {name} {fault}. Correct its JWT with `nsc` and push it, or correct the configuration of the servers."
-                );
-                self.steps.push(Step::new(Action::PushJwts, text));
+                self.steps.push(if id == GLOBAL_ACCOUNT {
+                    Step::new(Action::Inspect, MOVE_GLOBAL_STREAMS)
+                } else {
+                    let text = format!(
+                        "Account {name} {fault}. Correct its JWT with `nsc` and push it, or correct the configuration of the servers."
+                    );
+                    Step::new(Action::PushJwts, text)
+                });
             }
         }
         if !lacking.is_empty() {

@@ -238,6 +238,35 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
         (await servers.run(dismissed)).expect(0, "account shop is accepted as deleted")
 
 
+async def streams_of_the_global_account_move_to_a_named_one(path: Path) -> None:
+    async with Servers(path, nodes=3, accounts=("shop",)) as servers:
+        user = {"user": "shop", "password": "secret-shop"}
+        servers.extra_config = {
+            "accounts": {"sys": servers.account_config("sys")},
+            "authorization": {"users": [user]},
+        }
+        await servers.start()
+        shop = await servers.login("shop")
+        await shop.create("FILES")
+        payloads = await shop.publish("FILES", 30)
+        servers.stop()
+        for stream in path.glob("n?/jetstream/$G/streams/FILES"):
+            disk = stream.parents[3]
+            shutil.copytree(disk, path / f"copy-{disk.name}")
+        servers.extra_config = {}
+        await servers.start()
+
+        advice = (await servers.expect(10, "triage --sys-context sys")).stdout
+        salvage, restore, purge = re.findall(r"with `([^`]+)`", advice)
+        (await servers.run(salvage.replace("DISK...", "copy-*"))).expect(0)
+        (await servers.run(restore.replace("NAME", "shop"))).expect(0)
+        assert purge == "nats server account purge '$G'"
+        await (await servers.login("sys")).request("$JS.API.ACCOUNT.PURGE.$G")
+
+        assert await (await servers.login("shop")).read("FILES") == payloads
+        await until(lambda: servers.expect(0, f"triage --sys-context sys {GAPS}"))
+
+
 async def single_server_gets_its_jwts_back(path: Path) -> None:
     async with Servers(path, has_operator=True, accounts=("a", "b")) as servers:
         before = await fill(servers, has_copies=False)

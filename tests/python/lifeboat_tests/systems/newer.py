@@ -12,6 +12,7 @@ from lifeboat_tests.advice.fixtures import (
     SHOP,
     add_worker,
     consume,
+    expect_messages,
     shop_servers,
     start,
 )
@@ -69,6 +70,24 @@ async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
             unfinished = {*payloads[4:6], payloads[-1]}
             assert set(await consume(shop, "ORDERS", 3)) == unfinished
             await shop.wait_for("COPY", await shop.publish("ORDERS", 1))
+
+
+async def mirror_that_is_ahead_of_a_new_stream_needs_the_plan(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        await shop.create("COPY", mirror={"name": "ORDERS"})
+        payloads = await shop.publish("ORDERS", 20)
+        await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+        payloads += await shop.publish("ORDERS", 5)
+        await expect_messages(shop, "COPY", payloads)
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        newer = await shop.publish("ORDERS", 3)
+
+        harm = "up to sequence 25, but other messages take the sequences after 20"
+        await servers.expect(15, KEEP, harm, "lifeboat triage --apply")
+        assert await shop.read("ORDERS") == newer
 
 
 async def stream_that_began_again_follows_its_backup(path: Path) -> None:

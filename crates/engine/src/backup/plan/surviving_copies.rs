@@ -250,9 +250,18 @@ impl Survivor<'_> {
     }
 
     fn describe(&self, verdict: &Verdict) -> Option<String> {
-        let copy = &self.copy.label;
+        let (copy, newer) = (&self.copy.label, &self.plan.newer);
         Some(match verdict {
             Verdict::Follows => return None,
+            Verdict::Skips(lead @ Lead { position, end })
+                if newer.keeps_stream && newer.family.is_none() =>
+            {
+                format!(
+                    "stream {copy} has copied it up to sequence {position}, but other messages take the sequences after {end}, so {}; \
+                     `lifeboat triage --apply` repairs a stream together with its copies",
+                    lead.describe()
+                )
+            }
             Verdict::Skips(lead @ Lead { position, end }) if self.copy.is_mirror() => format!(
                 "its mirror {copy} is at sequence {position}, but the restored stream ends at {end}, so {}; before \
                  the restore, back up the mirror, which may have the only copy of the later messages, and afterwards {RECREATE_MIRROR}",
