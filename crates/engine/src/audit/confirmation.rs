@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::remainder::Remainder;
-use crate::continuity::concealed;
 use lifeboat_archive::internal::files;
 use lifeboat_archive::internal::model::{Origin, decode_text};
 use lifeboat_archive::internal::offline::OfflineError;
@@ -73,11 +72,6 @@ impl Confirmation {
                 .messages
                 .is_none_or(|confirmed| messages.is_some_and(|lost| lost <= confirmed))
     }
-}
-
-/// Whether two names are of one consumer. An encrypted repository has only a digest of each name.
-pub fn is_same_consumer(name: &str, other: &str) -> bool {
-    concealed(name) == concealed(other)
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -49,7 +49,7 @@ mod unchecked;
 mod unsaved;
 mod upstreams;
 
-pub use crate::continuity::concealed;
+pub use crate::continuity::{concealed, is_same_consumer};
 pub use absence::{Absence, AbsenceKind, accidents_of};
 pub(crate) use absences::{Lack, describe_lacks};
 pub(crate) use account_names::account_names;
@@ -65,7 +65,7 @@ pub use check::check;
 pub use check_cluster::Resilience;
 pub use check_obstacles::check_room;
 pub use collect::observe;
-pub use confirmation::{Confirmation, ConfirmationFile, Extent, is_same_consumer};
+pub use confirmation::{Confirmation, ConfirmationFile, Extent};
 pub use coverage::{age, coverage, messages_since};
 pub use dismissal::{acceptance_of, is_named};
 pub(crate) use dismissal::{is_account_dismissed, is_dismissed};

@@ -6,7 +6,8 @@ use super::facts::StreamFacts;
 use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
 use crate::jetstream::{
-    Connection, ConsumerList, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE, StreamInfo,
+    Connection, ConsumerList, CreationTimes, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE,
+    StreamInfo,
 };
 use crate::survey::Survey;
 use lifeboat_archive::internal::model::continuity::{CopyPosition, Sighting};
@@ -91,12 +92,11 @@ impl<'a> Reader<'a> {
         inquiry
     }
 
-    /// See [`Connection::trusted_since`].
-    pub(super) async fn trusted_since(self, info: &StreamInfo) -> Option<i64> {
+    pub(super) async fn true_creation_times(self, info: &StreamInfo) -> CreationTimes {
         match self {
-            Self::Account { login, .. } => login.trusted_since(info).await,
-            Self::System(_) if !info.may_move_creation_times() => Some(i64::MIN),
-            Self::System(view) => view.starts_ns.values().max().copied(),
+            Self::Account { login, .. } => login.true_creation_times(info).await,
+            Self::System(_) if !info.may_move_creation_times() => CreationTimes::All,
+            Self::System(view) => CreationTimes::after(view.starts_ns.values().max().copied()),
         }
     }
 

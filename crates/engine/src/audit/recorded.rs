@@ -1,6 +1,7 @@
 //! The losses that a repository has recorded as open incidents.
 
-use super::confirmation::{Extent, is_same_consumer};
+use super::confirmation::Extent;
+use crate::continuity::is_same_consumer;
 use lifeboat_archive::internal::model::accident::Accident;
 
 /// What the next point of a repository has found to be lost of a stream.

@@ -23,6 +23,11 @@ pub(crate) fn own_time_ns() -> Option<i64> {
         .ok()
 }
 
+/// Whether two names are of one consumer. An encrypted repository has only a digest of each name.
+pub fn is_same_consumer(name: &str, other: &str) -> bool {
+    concealed(name) == concealed(other)
+}
+
 /// Returns the digest that stands for the name of a consumer. Points store it, so it must not change.
 pub fn concealed(name: &str) -> String {
     if name.starts_with('*') {

@@ -90,4 +90,5 @@ pub(crate) use system::DatedReport;
 pub(crate) use system::{SERVER_PING_JSZ, sync_delay};
 pub(crate) use tenure::DATES_RESTORES_SINCE;
 pub(crate) use turn::Turn;
+pub(crate) use uptime::CreationTimes;
 pub(crate) use versions::{SERVER_PING, Server};

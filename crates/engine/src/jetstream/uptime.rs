@@ -15,6 +15,28 @@ use lifeboat_archive::internal::model::parse_time_ns;
 /// The value of `state` that selects open and closed connections.
 const ALL_CONNECTIONS: u8 = 2;
 
+/// Which creation times of a stream's consumers are true.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum CreationTimes {
+    All,
+    After { start_ns: i64 },
+    Unknown,
+}
+
+impl CreationTimes {
+    pub(crate) fn after(start_ns: Option<i64>) -> Self {
+        start_ns.map_or(Self::Unknown, |start_ns| Self::After { start_ns })
+    }
+
+    pub(crate) fn include(self, created_ns: i64) -> bool {
+        match self {
+            Self::All => true,
+            Self::After { start_ns } => start_ns < created_ns,
+            Self::Unknown => false,
+        }
+    }
+}
+
 impl StreamInfo {
     /// A server outside a cluster can report itself as the leader, but names no cluster.
     pub(crate) fn may_move_creation_times(&self) -> bool {
@@ -24,12 +46,17 @@ impl StreamInfo {
 }
 
 impl Connection {
-    /// Returns the time after which the creation times of a stream's consumers are true, if that is known. A server lists only the
-    /// connections since its start, and the client that has created a consumer is among them.
-    pub(crate) async fn trusted_since(&self, stream: &StreamInfo) -> Option<i64> {
-        if !stream.may_move_creation_times() {
-            return Some(i64::MIN);
-        } else if !self.is_direct() {
+    pub(crate) async fn true_creation_times(&self, stream: &StreamInfo) -> CreationTimes {
+        if stream.may_move_creation_times() {
+            CreationTimes::after(self.oldest_connection_ns().await)
+        } else {
+            CreationTimes::All
+        }
+    }
+
+    /// A server lists only the connections since its start, and the client that has created a consumer is among them.
+    async fn oldest_connection_ns(&self) -> Option<i64> {
+        if !self.is_direct() {
             return None;
         }
         let server = self.client().server_info().server_id;

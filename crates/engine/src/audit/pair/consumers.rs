@@ -76,11 +76,7 @@ impl Pair<'_> {
         let recorded = self
             .recorded_loss()
             .filter(|loss| loss.names_consumer(&consumer.name));
-        let mut site = ConsumerSite {
-            stream,
-            trusted_since_ns: None,
-            damages: &[],
-        };
+        let mut site = ConsumerSite::of(stream);
         // The restore of a stream can date its consumers anew, and brings their counts back.
         let is_suspect = recorded.is_some() || holdings.find_later_creation(consumer).is_some();
         if !is_suspect || is_recreated(&self.baseline.sighting(), sighting) {
@@ -88,11 +84,11 @@ impl Pair<'_> {
         }
         let accidents = recorded.into_iter().flat_map(|loss| &loss.accidents);
         let damages: Vec<_> = accidents.map(|accident| accident.damage.clone()).collect();
-        site.damages = &damages;
-        site.trusted_since_ns = match recorded {
-            Some(_) => Some(i64::MIN),
-            None => self.reader.trusted_since(stream).await,
-        };
+        if recorded.is_some() {
+            site = ConsumerSite::of_incident(stream, &damages);
+        } else {
+            site.true_times = self.reader.true_creation_times(stream).await;
+        }
         holdings.find_lost_position(consumer, site)
     }
 

@@ -4,9 +4,8 @@
 
 use super::Pair;
 use crate::audit::absence::Absence;
-use crate::audit::confirmation::is_same_consumer;
 use crate::audit::recorded::{RecordedLoss, RecordedMessages};
-use crate::continuity::Verdict;
+use crate::continuity::{Verdict, is_same_consumer};
 use lifeboat_archive::internal::model::accident::{Accident, tell};
 use lifeboat_archive::internal::model::continuity::{Deliveries, Relation};
 

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::holdings::Holdings;
-use crate::continuity::{concealed, counts_of, sight_consumer};
-use crate::jetstream::{ConsumerInfo, StreamInfo, is_lasting};
+use crate::continuity::{counts_of, is_same_consumer, sight_consumer};
+use crate::jetstream::{ConsumerInfo, CreationTimes, StreamInfo, is_lasting};
 use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{
     LostPosition, SavedPosition, find_lost_position,
@@ -15,10 +15,29 @@ use lifeboat_archive::internal::model::{SequencePair, parse_time_ns};
 #[derive(Clone, Copy)]
 pub(crate) struct ConsumerSite<'a> {
     pub(crate) stream: &'a StreamInfo,
-    /// See [`Connection::trusted_since`](crate::jetstream::Connection::trusted_since). Not set if none is.
-    pub(crate) trusted_since_ns: Option<i64>,
+    pub(crate) true_times: CreationTimes,
     /// What an open incident has recorded since the backup.
     pub(crate) damages: &'a [Damage],
+}
+
+impl<'a> ConsumerSite<'a> {
+    /// Returns a site at which only positions are evidence.
+    pub(crate) fn of(stream: &'a StreamInfo) -> Self {
+        Self {
+            stream,
+            true_times: CreationTimes::Unknown,
+            damages: &[],
+        }
+    }
+
+    /// An incident has already established that a consumer was replaced, so its creation time needs no further proof.
+    pub(crate) fn of_incident(stream: &'a StreamInfo, damages: &'a [Damage]) -> Self {
+        Self {
+            stream,
+            true_times: CreationTimes::All,
+            damages,
+        }
+    }
 }
 
 pub(crate) struct PositionLoss {
@@ -47,9 +66,8 @@ impl Holdings {
         let position = self.position(&now.name);
         let (acks, floor, delivered) = position.unwrap_or_default();
         let created_ns = self.find_later_creation(now);
-        let times = created_ns.zip(site.trusted_since_ns);
         let was_set_back = site.damages.iter().any(|damage| {
-            matches!(damage, Damage::ConsumerSetBack { consumer } if concealed(consumer) == concealed(&now.name))
+            matches!(damage, Damage::ConsumerSetBack { consumer } if is_same_consumer(consumer, &now.name))
         });
         let saved = SavedPosition {
             ack_floor: SequencePair {
@@ -59,7 +77,7 @@ impl Holdings {
             delivered,
             is_known: position.is_some() || created_ns.is_some(),
             is_replaced: was_set_back
-                || times.is_some_and(|(created_ns, trusted_ns)| trusted_ns < created_ns),
+                || created_ns.is_some_and(|created_ns| site.true_times.include(created_ns)),
         };
         let kind = find_lost_position(saved, current, &counts_of(&site.stream.state))?;
         let consumer = now.name.clone();

@@ -2,7 +2,7 @@
 
 use super::baseline::Baseline;
 use super::positions::ConsumerSite;
-use crate::continuity::{ask_about_history, concealed, sight_stream};
+use crate::continuity::{ask_about_history, is_same_consumer, sight_stream};
 use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::model::continuity::{LostPosition, Relation, is_recreated};
@@ -54,14 +54,13 @@ impl Baseline {
             damages
                 .iter()
                 .filter_map(Damage::lost_consumer)
-                .any(|lost| concealed(lost) == concealed(name))
+                .any(|lost| is_same_consumer(lost, name))
         };
         // The restore of a stream can date its consumers anew, and brings their counts back.
-        let is_same_stream = !is_recreated(&saved, &sight_stream(&info, 0));
-        let site = ConsumerSite {
-            stream: &info,
-            trusted_since_ns: is_same_stream.then_some(i64::MIN),
-            damages: if is_same_stream { damages } else { &[] },
+        let site = if is_recreated(&saved, &sight_stream(&info, 0)) {
+            ConsumerSite::of(&info)
+        } else {
+            ConsumerSite::of_incident(&info, damages)
         };
         let has_started_again = |consumer: &ConsumerInfo| {
             let loss = self.holdings.find_lost_position(consumer, site);

@@ -30,15 +30,10 @@ impl Baseline {
         {
             let mut infos = consumers.infos.iter();
             let has_newer = infos.any(|info| earlier.holdings.find_later_creation(info).is_some());
-            let site = ConsumerSite {
-                stream: &now.info,
-                damages: &[],
-                trusted_since_ns: if has_newer {
-                    connection.trusted_since(&now.info).await
-                } else {
-                    None
-                },
-            };
+            let mut site = ConsumerSite::of(&now.info);
+            if has_newer {
+                site.true_times = connection.true_creation_times(&now.info).await;
+            }
             damages = self
                 .holdings
                 .follow_positions(&earlier.holdings, &consumers.infos, site);
