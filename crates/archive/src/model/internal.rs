@@ -11,7 +11,7 @@ pub use super::duration::{DurationError, parse_duration};
 pub use super::encoding::{decode_pem, decode_text};
 pub use super::identity::{Identity, Life, Origin, parse_time_ns};
 pub use super::message::{Fingerprint, StoredMessage};
-pub use super::name_filter::PLACEHOLDER_PREFIX;
+pub use super::name_filter::{PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
 pub use super::retention::Retention;
 pub use super::size::{SizeUnits, parse_size};
 pub use super::subject::SubjectPattern;

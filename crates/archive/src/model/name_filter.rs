@@ -8,6 +8,8 @@ use super::text::did_you_mean;
 /// Prefix of placeholder streams. While a stream is replaced, its placeholder rejects new messages. It stores
 /// none.
 pub const PLACEHOLDER_PREFIX: &str = "lifeboat-replacing-";
+/// Begins the names of the empty streams that a restore creates for a moment. A kill can leave one behind.
+pub const PLACEMENT_PROBE_PREFIX: &str = "lifeboat-placement-";
 
 /// Selects streams by name.
 #[derive(Debug, Clone, Default)]
@@ -23,12 +25,14 @@ fn is_name(pattern: &Pattern) -> bool {
 }
 
 impl NameFilter {
-    /// Whether a name is selected. Placeholder streams never are.
+    /// Whether a name is selected. Placeholders and probes never are.
     pub fn matches(&self, name: &str) -> bool {
         let matches_any =
             |patterns: &[Pattern]| patterns.iter().any(|pattern| pattern.matches(name));
         let is_included = self.include.is_empty() || matches_any(&self.include);
-        is_included && !matches_any(&self.exclude) && !name.starts_with(PLACEHOLDER_PREFIX)
+        let is_temporary =
+            name.starts_with(PLACEHOLDER_PREFIX) || name.starts_with(PLACEMENT_PROBE_PREFIX);
+        is_included && !matches_any(&self.exclude) && !is_temporary
     }
 
     /// Returns a suggestion for the first pattern: see [`did_you_mean`].

@@ -27,7 +27,7 @@ use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::audit::Difference;
-use crate::backup::{PLACEMENT_PROBE_PREFIX, has_marker, is_withdrawn, placeholder_of};
+use crate::backup::{has_marker, is_withdrawn, placeholder_of};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, Quorum, SeenStream};
 use lifeboat_archive::internal::model::config::Storage;
@@ -52,9 +52,7 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
         let replaced = key.name.strip_prefix(PLACEHOLDER_PREFIX)?;
         Some(StreamKey::new(&key.account, replaced))
     }));
-    keys.retain(|key| {
-        NameFilter::default().matches(&key.name) && !key.name.starts_with(PLACEMENT_PROBE_PREFIX)
-    });
+    keys.retain(|key| NameFilter::default().matches(&key.name));
     let undecided = &situation.undecided();
     let stream = |key| Stream {
         situation,

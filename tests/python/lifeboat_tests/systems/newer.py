@@ -242,6 +242,17 @@ async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
             assert await shop.streams() == ["ORDERS"]
 
 
+async def probe_of_a_killed_replacement_is_not_backed_up(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        await shop.create("lifeboat-placement-9c1fde5a")
+
+        await servers.expect(0, f"backup account b {SHOP}")
+        saved = [entry.name for entry in (path / "b").iterdir() if entry.is_dir()]
+        assert saved == ["ORDERS"]
+
+
 async def republished_messages_are_added_once(path: Path) -> None:
     for version in VERSIONS:
         async with shop_servers(path / version, version) as servers:

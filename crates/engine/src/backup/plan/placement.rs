@@ -8,10 +8,8 @@ use serde_json::{Map, Value, json};
 use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError};
+pub use lifeboat_archive::internal::model::PLACEMENT_PROBE_PREFIX;
 use lifeboat_archive::internal::model::config::{Storage, StreamConfig};
-
-/// Begins the names of the empty streams that a plan creates for a moment.
-pub const PLACEMENT_PROBE_PREFIX: &str = "lifeboat-placement-";
 
 /// JetStream's error number for a placement without suitable servers.
 pub(super) const NO_SUITABLE_PEERS: u32 = 10005;
