@@ -37,6 +37,8 @@ MANUAL_STEPS = {
 }
 PLAN = "Carry out this plan?"
 UNDECIDED = 11
+# How long after its question a plan may begin its first restore.
+RESTORE_SECONDS = 30
 
 
 class Kill(enum.Enum):
@@ -106,7 +108,9 @@ class Attendant(Operator):
             session.answer(await self.reply(question))
             if self.kill and not self.was_killed and self.kill.value in question:
                 self.was_killed = True
-                await self.witness.wait_for_restore(random.uniform(0.5, 4))
+                in_restore = self.kill is Kill.IN_RESTORE
+                seconds = RESTORE_SECONDS if in_restore else random.uniform(0.5, 4)
+                await self.witness.wait_for_restore(seconds)
                 session.kill()
                 self.log("killed")
                 return True

@@ -53,14 +53,15 @@ class Witness:
             self.sightings.setdefault(stream, []).append(sighting)
 
     async def wait_for_restore(self, seconds: float) -> None:
-        """Returns when a server begins a restore, or after that time."""
+        """Returns when the restore of a stream of the workload begins, or after that time."""
         before, deadline = self.count_restores(), time.monotonic() + seconds
         while self.count_restores() == before and time.monotonic() < deadline:
             await asyncio.sleep(0.02)
 
     def count_restores(self) -> int:
         logs = (server.log.read_text() for server in self.site.processes.values())
-        return sum(len(RESTORE.findall(log)) for log in logs)
+        names = (name for log in logs for _, name in RESTORE.findall(log))
+        return sum(name in self.site.ledger.streams for name in names)
 
     def first_restore_of(self, stream: str) -> float:
         """Returns a time from the logs of the servers, or infinity."""
