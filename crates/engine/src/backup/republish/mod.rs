@@ -26,11 +26,12 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
 use self::publication::Choice;
-use self::publish::{Publisher, Stop};
+use self::publish::Publisher;
 use self::situation::Situation;
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::restore::replace::path_next_to;
+use super::restore_job::run_until;
 use super::save::backup_stream::back_up_replaced;
 use super::stream_backup::StreamBackup;
 use super::undo::refusal;
@@ -58,8 +59,8 @@ pub fn republish<'a>(
     Box::pin(async move {
         let stop = &stop.shared();
         progress.phase("reading", None);
-        let backup = unless(stop, StreamBackup::open(directory)).await?;
-        let situation = unless(stop, Situation::read(connection, &backup, options)).await?;
+        let backup = run_until(stop, StreamBackup::open(directory)).await?;
+        let situation = run_until(stop, Situation::read(connection, &backup, options)).await?;
         let mut choice = match situation.model.meaning {
             Meaning::Events | Meaning::Jobs => events::choose(&situation),
             Meaning::Counters => counters::choose(&situation),
@@ -85,7 +86,7 @@ pub fn republish<'a>(
         if options.is_dry_run {
             return Ok(choice.summary);
         }
-        unless(
+        run_until(
             stop,
             save_overwritten(connection, &backup, options, &mut choice),
         )
@@ -93,13 +94,6 @@ pub fn republish<'a>(
         progress.phase("sending", None);
         publisher.publish(&backup, choice, stop).await
     })
-}
-
-async fn unless<T>(stop: &Stop<'_>, work: impl Future<Output = Result<T>>) -> Result<T> {
-    tokio::select! {
-        result = Box::pin(work) => result,
-        () = stop.clone() => Err(BackupError::Interrupted),
-    }
 }
 
 /// Backs the bucket up before a value or an object of a client is overwritten.

@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashMap};
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, Shared};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
@@ -14,6 +13,7 @@ use super::situation::Situation;
 use super::summary::RepublishSummary;
 use crate::backup::blocking::join;
 use crate::backup::error::{BackupError, Result};
+use crate::backup::restore_job::Stop;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::{Acknowledgement, Connection, RequestError, Route};
@@ -28,8 +28,6 @@ const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];
 const BAD_REQUEST: u16 = 400;
 /// How often a condition is tried while consumers remove the last message of its subject.
 const MAX_ATTEMPTS: usize = 5;
-
-pub(super) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
 
 pub(super) struct Publisher<'a> {
     connection: &'a Connection,
