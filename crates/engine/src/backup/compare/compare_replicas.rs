@@ -68,6 +68,17 @@ fn silent_followers(info: &StreamInfo) -> Vec<&str> {
         .collect()
 }
 
+/// Counts the replicas that the configuration asks for, and that the leader does not list.
+fn count_unlisted(info: &StreamInfo) -> u64 {
+    let listed = info
+        .cluster
+        .as_ref()
+        .map(|group| group.replicas.len() as u64 + 1);
+    listed.map_or(0, |listed| {
+        info.settings().replicas().saturating_sub(listed)
+    })
+}
+
 impl RestoreJob<'_> {
     /// Compares a restored stream with its backup, on every replica or only on the leader.
     pub(crate) async fn compare_replicas(&self, publishers: Publishers) -> Result<Comparison> {
@@ -78,7 +89,10 @@ impl RestoreJob<'_> {
         if waivers.snapshot.is_some() {
             return Ok(comparison);
         }
-        let silent = silent_followers(&info).join(", ");
+        let mut silent = silent_followers(&info).join(", ");
+        if silent.is_empty() && count_unlisted(&info) > 0 {
+            silent = String::from("all replicas that its configuration asks for");
+        }
         if !silent.is_empty() {
             self.compare_leader().await?;
             let reason = format!(
@@ -184,6 +198,9 @@ impl RestoreJob<'_> {
                     "the replica on {} is offline or behind",
                     replica.name
                 ));
+            }
+            if count_unlisted(&info) > 0 && began.elapsed() < SILENT_TIMEOUT {
+                return not_current(String::from("the leader does not list all replicas"));
             }
             let since = *current_since.lock().get_or_insert_with(Instant::now);
             if group.replicas.is_empty() || since.elapsed() >= CURRENT_FOR {
