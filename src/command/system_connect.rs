@@ -85,6 +85,11 @@ impl SystemConnect {
                 .add(LoginSource::CredsDir(directory.clone()), settings.clone())
                 .await?;
         }
+        // The address has the login of an account only if an option has replaced it for the system account.
+        let is_replaced = self.system.sys_user.is_some() || self.system.sys_creds.is_some();
+        if is_replaced && self.server.iter().any(|server| server.contains('@')) {
+            logins.add_address(self.settings_of(None)?);
+        }
         Ok(logins)
     }
 

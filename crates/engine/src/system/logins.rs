@@ -32,7 +32,8 @@ pub struct Logins {
 #[derive(Debug, Clone)]
 struct Candidate {
     label: String,
-    source: LoginSource,
+    /// Not set for the login in the address of a server, which is a secret.
+    source: Option<LoginSource>,
     settings: ConnectSettings,
     /// The account that its JWT names.
     claimed: Option<String>,
@@ -68,7 +69,7 @@ impl Rank {
 #[derive(Debug, Clone)]
 pub(crate) struct Session {
     pub(crate) connection: Connection,
-    pub(crate) source: LoginSource,
+    pub(crate) source: Option<LoginSource>,
     /// The label of its login, if that was chosen among several although it lacks permissions.
     pub(crate) denied_login: Option<String>,
 }
@@ -120,7 +121,11 @@ impl Logins {
         if let LoginSource::CredsDir(directory) = &source {
             return self.add_directory(directory, &settings).await;
         }
-        let label = format!("context {}", context_of(&source).unwrap_or_default());
+        let source = Some(source);
+        let label = format!(
+            "context {}",
+            context_of(source.as_ref()).unwrap_or_default()
+        );
         let claimed = settings.login.user_jwt().await.map(|jwt| jwt.account);
         self.candidates.push(Candidate {
             label,
@@ -130,6 +135,17 @@ impl Logins {
             rank: Rank::Context,
         });
         Ok(())
+    }
+
+    /// Adds the login that the addresses of these settings contain.
+    pub fn add_address(&mut self, settings: ConnectSettings) {
+        self.candidates.push(Candidate {
+            label: String::from("--server"),
+            source: None,
+            settings,
+            claimed: None,
+            rank: Rank::Context,
+        });
     }
 
     async fn add_directory(&mut self, directory: &Path, base: &ConnectSettings) -> Result<()> {
@@ -152,7 +168,7 @@ impl Logins {
             };
             self.candidates.push(Candidate {
                 label,
-                source: LoginSource::CredsDir(absolute(directory).into()),
+                source: Some(LoginSource::CredsDir(absolute(directory).into())),
                 settings,
                 rank: Rank::of_file(&user, &jwt),
                 claimed: Some(jwt.account),
@@ -175,7 +191,7 @@ impl Logins {
     pub(crate) fn sources(&self) -> BTreeSet<LoginSource> {
         self.candidates
             .iter()
-            .map(|one| one.source.clone())
+            .filter_map(|one| one.source.clone())
             .collect()
     }
 
@@ -191,7 +207,7 @@ impl Logins {
         let contexts = self
             .candidates
             .iter()
-            .filter(|one| context_of(&one.source).is_some());
+            .filter(|one| context_of(one.source.as_ref()).is_some());
         contexts.filter_map(|one| Some((one.claimed.as_ref()?, &one.label)))
     }
 
@@ -289,7 +305,7 @@ impl Candidate {
         known: Option<Connection>,
     ) -> Result<(String, Session), String> {
         let identify = async |connection: Connection| {
-            let connection = connection.with_context(context_of(&self.source));
+            let connection = connection.with_context(context_of(self.source.as_ref()));
             let (id, source) = (system.account_of(&connection).await?, self.source.clone());
             let session = Session {
                 connection,
@@ -327,8 +343,8 @@ impl Candidate {
     }
 }
 
-fn context_of(source: &LoginSource) -> Option<&str> {
-    if let LoginSource::Context(name) = source {
+fn context_of(source: Option<&LoginSource>) -> Option<&str> {
+    if let Some(LoginSource::Context(name)) = source {
         Some(name)
     } else {
         None

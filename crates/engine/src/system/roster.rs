@@ -166,7 +166,10 @@ impl Roster {
                 .remove(&id)
                 .map(|jwt| (jwt.text, jwt.issued_at))
                 .unzip();
-            entry.login = sessions.by_account.get(&id).map(|one| one.source.clone());
+            entry.login = sessions
+                .by_account
+                .get(&id)
+                .and_then(|one| one.source.clone());
             let denial = sessions.describe_denial(&id, &entry.name);
             roster.record.notes.extend(denial);
             entry.imports.extend(imports.streams_of(&id));
