@@ -42,6 +42,7 @@ pub(crate) fn starter_files(
         drills.lost_node(),
         drills.lost_replica(),
         Some(drills.lost_cluster()),
+        drills.deleted_stream(),
         Some(drills.upgrade()),
     ];
     // A JSON string is valid YAML.

@@ -44,6 +44,7 @@ fn the_drills_for_defined_streams_pass() {
         "lost-node",
         "lost-single-replica",
         "lost-cluster",
+        "deleted-stream",
         "upgrade",
     ];
     let files = drills.map(|name| format!("ci/drills/{name}.toml"));
@@ -64,8 +65,7 @@ fn the_drills_for_defined_streams_pass() {
     let runs = document["runs"].as_array().unwrap();
     assert_eq!(runs.len(), drills.len());
     for run in runs {
-        let restores =
-            ["lost-single-replica", "lost-cluster"].contains(&run["scenario"].as_str().unwrap());
+        let restores = !["lost-node", "upgrade"].contains(&run["scenario"].as_str().unwrap());
         assert_eq!(run["lost"] != 0, restores, "{run}");
     }
 }

@@ -32,14 +32,20 @@ pub(crate) enum ScriptLogin {
 }
 
 impl ScriptLogin {
-    /// Returns the command that calls a script with the backup, and its user.
-    pub(super) fn call(&self, script: &str) -> (String, Option<&str>) {
+    /// Returns the command that calls a script with the backup.
+    pub(super) fn call(&self, script: &str) -> String {
         let command = format!(r#"./{script} "$LIFEBOAT_WORK/nightly""#);
         match self {
-            Self::DrillUser => (command, None),
-            Self::Environment(user) => (command, Some(user)),
+            Self::DrillUser | Self::Environment(_) => command,
             // With an exported NATS_USER, a script that forgets `export` would still change its user.
-            Self::SelectedContext(user) => (format!("env -u NATS_USER {command}"), Some(user)),
+            Self::SelectedContext(_) => format!("env -u NATS_USER {command}"),
+        }
+    }
+
+    pub(super) fn user(&self) -> Option<&str> {
+        match self {
+            Self::DrillUser => None,
+            Self::Environment(user) | Self::SelectedContext(user) => Some(user),
         }
     }
 }

@@ -10,9 +10,10 @@ use super::access::StarterAccess;
 use super::capacity::{Capacity, Placed, StoreLimits};
 use super::files::{StarterFile, read_streams};
 use super::parts::{
-    Outline, lose_first_node, plain, replace_victim, run, settle, step, under_load, upgrade,
-    with_runbook,
+    Outline, lose_first_node, nightly_backup, plain, replace_victim, run, settle, step, under_load,
+    upgrade, with_runbook,
 };
+use crate::model::{StreamSource, quote};
 use crate::spec::{Diagnostic, StreamSpec};
 use lifeboat_drill::internal::scenario::{Document, TypedStep};
 
@@ -146,6 +147,39 @@ impl Drills<'_> {
             lost: "after-backup",
         };
         self.file(&outline, &self.place_anywhere())
+    }
+
+    /// Deletes a stream without copies, whose publishers then retry until it is back.
+    pub(super) fn deleted_stream(&self) -> Option<StarterFile> {
+        let is_copied = |name: &String| {
+            self.streams
+                .iter()
+                .any(|copy| copy.source.upstreams().contains(name))
+        };
+        let mut streams = self.streams.iter();
+        let victim = streams
+            .find(|stream| stream.source == StreamSource::Publishers && !is_copied(&stream.name))?;
+
+        let access = &self.system.access;
+        let context = quote(access.starter_context.as_deref().unwrap_or("lifeboat"));
+        let command = format!(
+            r#"cd "$LIFEBOAT_WORK" && lifeboat triage --apply --yes --allow gone-for-good --backups nightly --sys-context lifeboat-system --context {context}"#
+        );
+        let recovery = json!({ "command": command, "restores": "nightly", "within": "5m", "user": access.restore_login.user() });
+        let steps = vec![
+            nightly_backup(&access.backup_login),
+            run("1s"),
+            step("delete_stream", json!({ "stream": victim.name })),
+            step("exec", recovery).with_comment("Publishers and consumers keep running."),
+        ];
+        let outline = Outline {
+            name: "deleted-stream",
+            guarantee: "account-restore",
+            about: "A stream is deleted by mistake. The triage brings it back while the clients run.",
+            steps: under_load(steps),
+            lost: "after-backup",
+        };
+        Some(self.file(&outline, &self.place_anywhere()))
     }
 
     pub(super) fn upgrade(&self) -> StarterFile {

@@ -117,22 +117,27 @@ pub(super) fn stop(part_of_workload: &str) -> TypedStep {
     step("stop_workload", json!({ "only": part_of_workload }))
 }
 
+pub(super) fn nightly_backup(login: &ScriptLogin) -> TypedStep {
+    let backup =
+        json!({ "command": login.call("backup.sh"), "backup": "nightly", "user": login.user() });
+    step("exec", backup)
+        .with_comment("What was acknowledged before this script began has to survive.")
+}
+
 /// Puts the backup before the steps of a disaster, and the restore after them.
 pub(super) fn with_runbook(
     backup_login: &ScriptLogin,
     disaster: Vec<TypedStep>,
     restore_login: &ScriptLogin,
 ) -> Vec<TypedStep> {
-    let (command, user) = backup_login.call("backup.sh");
-    let backup = json!({ "command": command, "backup": "nightly", "user": user });
-    let (command, user) = restore_login.call("restore.sh");
+    let (command, user) = (restore_login.call("restore.sh"), restore_login.user());
     let restore =
         json!({ "command": command, "restores": "nightly", "within": "5m", "user": user });
     let before = vec![
         run("3s"),
         stop("consumers").with_comment("The backup needs a backlog. An empty queue would not show that a runbook forgets it."),
         run("2s"),
-        step("exec", backup).with_comment("What was acknowledged before this script began has to survive."),
+        nightly_backup(backup_login),
         run("1s"),
         stop("publishers").with_comment("No script can stop the drill's publishers. In production, stop yours before the restore."),
     ];
