@@ -14,6 +14,8 @@
 mod acknowledged;
 mod addition;
 mod alignment;
+#[cfg(test)]
+mod consumer_tests;
 mod consumers;
 mod copies;
 mod counters;

@@ -55,6 +55,21 @@ impl Placement {
         Ok(placement)
     }
 
+    /// Moves all messages by the same number of sequences.
+    #[cfg(test)]
+    pub(super) fn shifted(
+        originals: impl Iterator<Item = u64>,
+        offset: u64,
+        last_sequence: u64,
+    ) -> Self {
+        let mut placement = Self {
+            last_sequence,
+            ..Self::default()
+        };
+        originals.for_each(|original| placement.record(original, original + offset));
+        placement
+    }
+
     fn record(&mut self, original: u64, sequence: u64) {
         if original == sequence {
             self.unchanged.insert(sequence);
