@@ -14,7 +14,7 @@ use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_engine::internal::audit::{audit_system, observe};
 use lifeboat_engine::internal::jetstream::Connection;
 
-pub(super) use record::{AuditedAccount, Recorder};
+pub(super) use record::{AuditedAccount, Recorder, add_to_directory, add_to_repository};
 
 pub(super) async fn run(arguments: Accept) -> Outcome {
     start_output(&arguments.output);

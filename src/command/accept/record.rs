@@ -12,7 +12,8 @@ use crate::command::saved::is_any_repository;
 use crate::ui;
 use lifeboat_archive::internal::model::Origin;
 use lifeboat_engine::internal::audit::{
-    Absence, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups, is_named, is_same_consumer,
+    Absence, Confirmation, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups, is_named,
+    is_same_consumer,
 };
 
 /// The names that the user accepts, and what was recorded for them.
@@ -96,8 +97,16 @@ impl<'a> Recorder<'a> {
             return Ok(());
         }
 
-        for directory in &self.directories {
-            account.add_to_directory(directory, &accepted)?;
+        let confirmations = accepted
+            .iter()
+            .filter_map(|absence| absence.confirmation(&account.origin));
+        let confirmations: Vec<_> = confirmations.collect();
+        for directory in self
+            .directories
+            .iter()
+            .filter(|_| !confirmations.is_empty())
+        {
+            add_to_directory(directory, confirmations.clone())?;
         }
         Box::pin(account.add_to_repositories(&accepted, &incidents)).await?;
         let losses = accepted.iter();
@@ -168,29 +177,6 @@ impl AuditedAccount<'_> {
         named.cloned().collect()
     }
 
-    fn add_to_directory(&self, directory: &Path, absences: &[Absence]) -> Result<(), Failure> {
-        let added = Vec::from_iter(
-            absences
-                .iter()
-                .filter_map(|absence| absence.confirmation(&self.origin)),
-        );
-        if added.is_empty() {
-            return Ok(());
-        }
-        let mut file = ConfirmationFile::read(directory)?;
-        file.confirmed.extend(added);
-        let written = write_atomically(
-            &ConfirmationFile::path(directory),
-            &serde_json::to_string_pretty(&file)?,
-        );
-        written.map_err(|failure| {
-            let text = format!(
-                "{failure}; if the backups are read-only, pass --accept to audit and triage instead"
-            );
-            Failure::new(failure.exit, text)
-        })
-    }
-
     async fn add_to_repositories(
         &self,
         absences: &[Absence],
@@ -203,14 +189,36 @@ impl AuditedAccount<'_> {
                 .iter()
                 .filter_map(|absence| absence.confirmation_in_repository(&self.origin));
             acceptance.losses.extend(losses);
-
-            let mut options = PruneOptions::default();
-            options.acceptance = Some(acceptance);
-            let repository = Repository::open(&location.to_string_lossy()).await?;
-            for incident in repository.prune(&options).await?.forgotten {
-                ui::status(&format!("closed incident: {incident}"));
-            }
+            add_to_repository(location, acceptance).await?;
         }
         Ok(())
     }
+}
+
+pub(crate) fn add_to_directory(directory: &Path, added: Vec<Confirmation>) -> Result<(), Failure> {
+    let mut file = ConfirmationFile::read(directory)?;
+    file.confirmed.extend(added);
+    let written = write_atomically(
+        &ConfirmationFile::path(directory),
+        &serde_json::to_string_pretty(&file)?,
+    );
+    written.map_err(|failure| {
+        let text = format!(
+            "{failure}; if the backups are read-only, pass --accept to audit and triage instead"
+        );
+        Failure::new(failure.exit, text)
+    })
+}
+
+pub(crate) async fn add_to_repository(
+    location: &Path,
+    acceptance: Acceptance,
+) -> Result<(), Failure> {
+    let mut options = PruneOptions::default();
+    options.acceptance = Some(acceptance);
+    let repository = Repository::open(&location.to_string_lossy()).await?;
+    for incident in repository.prune(&options).await?.forgotten {
+        ui::status(&format!("closed incident: {incident}"));
+    }
+    Ok(())
 }

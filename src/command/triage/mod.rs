@@ -6,6 +6,7 @@ mod counts;
 mod examine;
 mod journal_file;
 mod operator;
+mod restored_queues;
 mod saved_backups;
 mod server_steps;
 mod stream_repairs;

@@ -12,6 +12,7 @@ use time::macros::format_description;
 use super::counts::{self, Comparison, CountRequest};
 use super::journal_file::JournalFile;
 use super::operator::Operator;
+use super::restored_queues::RestoredStream;
 use super::saved_backups::open_backup;
 use crate::cli::Triage as Arguments;
 use crate::command::conclusion::Conclusion;
@@ -192,6 +193,7 @@ impl StreamRepairs<'_> {
             else {
                 continue;
             };
+            Box::pin(self.record_restore(plan, stream)).await?;
             ui::status(&format!("counting {label}"));
             let comparison = Box::pin(self.count_stream(plan, stream, tallies)).await?;
             let is_allowed = self
@@ -233,6 +235,23 @@ impl StreamRepairs<'_> {
         }
     }
 
+    /// Without the record, a triage can doubt the stream until its next backup. That is no reason to stop.
+    async fn record_restore(&self, plan: &Plan, stream: &StreamTriage) -> Result<(), Failure> {
+        let restored = RestoredStream {
+            connection: &plan.connections[&stream.evidence.account_id],
+            name: &stream.stream,
+            sources: &self.file.journal.streams[&stream.label()].sources,
+        };
+        let recording = async { Ok(restored.record(&self.arguments.backups).await) };
+        if let Err(failure) = self.operator.unless_stopped(recording).await? {
+            ui::status(&format!(
+                "warning: the restore of {} is not recorded: {failure}",
+                stream.label()
+            ));
+        }
+        Ok(())
+    }
+
     async fn count_stream(
         &mut self,
         plan: &Plan,
@@ -242,7 +261,12 @@ impl StreamRepairs<'_> {
         let label = stream.label();
         let record = &self.file.journal.streams[&label];
         let counting = async {
-            let mut backups = Vec::from_iter(plan.streams.backup_of(&label).map(Path::to_owned));
+            let mut backups = plan
+                .streams
+                .backup_of(&label)
+                .map(Path::to_owned)
+                .into_iter()
+                .collect::<Vec<_>>();
             // An earlier run has restored it, and its merged backup is gone.
             let mut reopened = Vec::new();
             for place in record.sources.iter().filter(|_| backups.is_empty()) {

@@ -131,6 +131,7 @@ impl Absence {
                 .or(self.remainder.as_ref().map(Remainder::gone)),
             remainder: self.remainder.clone(),
             ack_floor: None,
+            restored_ns: None,
             until: self.shown_until?,
         })
     }

@@ -40,6 +40,9 @@ pub struct Confirmation {
     /// The position that a consumer has lost. Only repositories store it, because their later points keep that position.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ack_floor: Option<u64>,
+    /// Set if this is no loss, but a restore of the earlier backups. It has the creation time of the restored stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) restored_ns: Option<i64>,
     /// The time of the last backup from before the deletion.
     #[serde(with = "time::serde::rfc3339")]
     pub(super) until: OffsetDateTime,
@@ -53,6 +56,21 @@ impl Extent {
 }
 
 impl Confirmation {
+    /// Records that the stream with this creation time continues the backups that were taken until now.
+    pub fn of_restore(origin: Origin, stream: &str, created_ns: i64) -> Self {
+        Self {
+            origin,
+            stream: stream.to_owned(),
+            consumer: None,
+            extent: Extent::Part,
+            messages: None,
+            remainder: None,
+            ack_floor: None,
+            restored_ns: Some(created_ns),
+            until: OffsetDateTime::now_utc(),
+        }
+    }
+
     pub fn stream(&self) -> &str {
         &self.stream
     }
@@ -67,7 +85,8 @@ impl Confirmation {
 
     /// Whether a loss is no larger than the confirmed one. `messages` is not set if they were not counted.
     pub fn covers(&self, extent: Extent, messages: Option<u64>) -> bool {
-        extent <= self.extent
+        self.restored_ns.is_none()
+            && extent <= self.extent
             && self
                 .messages
                 .is_none_or(|confirmed| messages.is_some_and(|lost| lost <= confirmed))

@@ -56,7 +56,10 @@ impl AccountBackups {
                 continue;
             };
             content.confirmations.push(confirmation.clone());
-            if confirmation.consumer.is_some() || confirmation.messages.is_some() {
+            if confirmation.consumer.is_some()
+                || confirmation.messages.is_some()
+                || confirmation.restored_ns.is_some()
+            {
                 continue;
             }
             let is_covered = |backup: &Backup| backup.taken_at <= confirmation.until;

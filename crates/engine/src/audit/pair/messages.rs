@@ -268,6 +268,11 @@ impl<'a> Pair<'a> {
             let mut verdict = inquiry
                 .compare(&saved, pair.baseline.last_values(), skipped)
                 .await;
+            if verdict.relation == Relation::Parted(Parting::Recreated)
+                && pair.was_restored_as(&inquiry.stream)
+            {
+                verdict.relation = Relation::Continues;
+            }
             if matches!(verdict.relation, Relation::Parted(_))
                 && self.is_of_outage(pair.backup, &saved, &inquiry.stream)
             {

@@ -6,6 +6,15 @@ use crate::audit::reader::Reader;
 use lifeboat_archive::internal::model::continuity::{Sighting, count_gap_after, is_loss_undone};
 
 impl Pair<'_> {
+    /// Whether a recovery has recorded that it has created this stream after this backup.
+    pub(super) fn was_restored_as(self, stream: &Sighting) -> bool {
+        self.content.confirmations.iter().any(|confirmation| {
+            confirmation.restored_ns.is_some()
+                && confirmation.restored_ns == stream.created_ns
+                && self.backup.taken_at <= confirmation.until
+        })
+    }
+
     /// Whether a backup was taken between a loss and its recovery. `self` is the pair of the newest backup.
     pub(super) fn is_of_outage(self, backup: &Backup, saved: &Sighting, stream: &Sighting) -> bool {
         // Clients may purge this stream, so the return of its messages is a rollback.
