@@ -292,6 +292,31 @@ pub(super) fn describe_gone(gone: Bounds, is_open: bool) -> String {
     }
 }
 
+/// Says what the restore of a stream takes from its copies, and which of them it replaces.
+pub(crate) fn describe_family(forecasts: &[Forecast], stream: &str) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for forecast in forecasts {
+        let copy = &forecast.stream;
+        if copy == stream {
+            let copies = forecast.from_copies.iter();
+            sentences.extend(copies.map(|(copy, messages)| {
+                format!("it gets {} from {copy}", count(*messages, "message"))
+            }));
+        } else if forecast.change != Change::None {
+            sentences.push(format!(
+                "its copy {copy} is saved and replaced too, so that it has each message once"
+            ));
+            let details = describe_details(forecast);
+            sentences.extend(
+                details
+                    .iter()
+                    .map(|detail| detail.trim_end_matches('.').to_owned()),
+            );
+        }
+    }
+    sentences
+}
+
 fn describe_change(forecast: &Forecast) -> String {
     let change = match forecast.change {
         Change::None => "leave it, and accept its difference from the backup",

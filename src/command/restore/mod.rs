@@ -2,6 +2,7 @@
 
 pub(super) mod account;
 pub(super) mod consumer;
+mod family;
 mod permissions;
 pub(super) mod replaced_streams;
 pub(super) mod stream;

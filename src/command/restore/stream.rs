@@ -1,10 +1,12 @@
 //! `restore stream`: restores a backup to a server.
 
+use std::path::Path;
 use std::time::Instant;
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use lifeboat_repository::internal::Purpose;
 
+use super::family::FamilyRestore;
 use super::permissions::{report_denial, report_permissions};
 use super::replaced_streams::ReplacedStreams;
 use crate::cli::{Output, OverrideArgs, RestoreArgs, RestoreStream};
@@ -14,7 +16,7 @@ use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, start_output};
-use crate::command::repo_source::Source;
+use crate::command::repo_source::{Source, work_directory};
 use crate::command::tally::{Counter, Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, interruption, unless, worst_exit};
 use crate::exit::Exit;
@@ -23,8 +25,9 @@ use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::internal::model::finding::Allowances;
 use lifeboat_engine::internal::backup::{
-    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, RestoreOptions, RestorePlan,
-    RestoreSummary, StreamBackup, parse_setting, plan_restore, restore_as_planned,
+    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, RequestedRestore,
+    RestoreOptions, RestorePlan, RestoreSummary, StreamBackup, parse_setting, plan_restore,
+    restore_as_planned,
 };
 use lifeboat_engine::internal::jetstream::{Connection, RestoreTuning};
 
@@ -60,8 +63,20 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         progress.clear();
         report_denial(&connection, error);
     })?;
-    plan.findings
-        .extend(source.findings_beside(&connection).await?);
+    let findings_beside = source.findings_beside(&connection).await?;
+    plan.findings.extend(findings_beside.clone());
+    let request = RequestedRestore {
+        connection: &connection,
+        stream: &plan.stream,
+        backup: &source.path,
+        options: &restore_options,
+        work_directory: &work_directory(options.source.work_dir.as_deref()),
+    };
+    let family = unless(stop.clone(), FamilyRestore::plan(request, &plan).err_into()).await?;
+    if let Some(preview) = family.as_ref().and_then(FamilyRestore::preview) {
+        plan = preview;
+        plan.findings.extend(findings_beside.clone());
+    }
     let alternative = Alternative {
         connection: &connection,
         argument: &options.directory,
@@ -79,14 +94,24 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     }
     plan.check()?;
     let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
-    let restore = restore_as_planned(
-        &connection,
-        &backup,
-        plan,
-        &restore_options,
-        &progress,
-        stop.clone(),
-    );
+    let mut saved_copies = Vec::new();
+    let restore = async {
+        let Some(family) = &family else {
+            return restore_as_planned(
+                &connection,
+                &backup,
+                plan,
+                &restore_options,
+                &progress,
+                stop.clone(),
+            )
+            .await;
+        };
+        let mut summary = family.execute(&progress, stop.clone().boxed()).await?;
+        summary.restore.findings.extend(findings_beside);
+        saved_copies = summary.saved_copies;
+        Ok(summary.restore)
+    };
     let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
     progress.clear();
     let mut summary = summary.inspect_err(|error| {
@@ -99,10 +124,21 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
 
     let mut rows = Vec::new();
     if options.restore.ends_with_tally() {
-        let counting = count(repairs.in_account(&connection), &summary, &backup, &source);
+        let gathered = family.as_ref().and_then(FamilyRestore::gathered_backup);
+        let directory = gathered.unwrap_or(&source.path);
+        let counting = count(
+            repairs.in_account(&connection),
+            &summary,
+            &backup,
+            directory,
+        );
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
-    let directories = summary.replaced_backup.iter_mut().collect();
+    let directories = summary
+        .replaced_backup
+        .iter_mut()
+        .chain(&mut saved_copies)
+        .collect();
     replaced.protect(directories).await?;
     let allowances = &restore_options.allowances;
     print_summary(&summary, &rows, &source, allowances, &options.output)
@@ -112,13 +148,13 @@ async fn count(
     counter: Counter<'_>,
     summary: &RestoreSummary,
     backup: &StreamBackup,
-    source: &Source,
+    directory: &Path,
 ) -> TallyRow {
     if is_renamed_bucket(backup.stream(), &summary.stream) {
         let count = Count::Failed(String::from(RENAMED_BUCKET));
         return TallyRow::new(summary.stream.clone(), count, |_| None);
     }
-    counter.count_restore(summary, &source.path).await
+    counter.count_restore(summary, directory).await
 }
 
 /// Connects, and opens the backup.

@@ -20,7 +20,7 @@ pub use super::plan::surviving_upstreams::find_misfits;
 pub use super::plan::target_account::TargetAccount;
 pub use super::recovery::{
     Bounds, Change, Forecast, LossSource, RecoveryPlan, RecoveryProgress, RecoveryRequest,
-    StreamLoss, SystemStream,
+    RequestedRestore, StreamLoss, SystemStream,
 };
 pub use super::republish::{
     BucketKind, RepublishOptions, RepublishSummary, Undo, ValueCounts, republish,

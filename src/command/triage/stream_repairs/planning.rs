@@ -215,6 +215,7 @@ async fn plan_streams(
         streams,
         connections,
         allowances: &arguments.allow.allowances(),
+        requested: None,
         work_directory: &std::env::current_dir()?,
     };
     Ok(RecoveryPlan::new(request).await?)

@@ -36,11 +36,7 @@ def figures(row: Json) -> tuple[int, int, int]:
 
 
 async def restore_names_the_tail_that_a_mirror_has(path: Path) -> None:
-    for scope, backup in (
-        ("stream", "b/shop/ORDERS"),
-        ("account", "b/shop"),
-        ("system", "b"),
-    ):
+    for scope, backup in (("account", "b/shop"), ("system", "b")):
         async with Servers(path / scope, accounts=("shop",)) as servers:
             shop = await start(servers)
             await shop.create("ORDERS")

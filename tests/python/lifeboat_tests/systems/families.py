@@ -84,6 +84,69 @@ async def purged_stream_and_its_copies_take_one_question(path: Path) -> None:
         await expect_family(servers, shop, payloads, "COPY", "ALL")
 
 
+async def keep_newer_repairs_the_copies_too(path: Path) -> None:
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await create_family(shop, {"COPY": MIRRORING, "ALL": SOURCING})
+        payloads = await publish_to_all(shop, 20, "COPY", "ALL")
+        await back_up(servers)
+        payloads += await publish_to_all(shop, 5, "COPY", "ALL")
+        await shop.api("STREAM.DELETE.ORDERS")
+        await shop.create("ORDERS")
+        newer = await publish(shop, "ORDERS", 3)
+        await shop.wait_for("ALL", newer)
+
+        restore = "restore stream b/1/shop/ORDERS --context shop"
+        restore += " --if-exists replace --keep-newer"
+        notes = ("it gets 5 messages from COPY", "its copy ALL is saved and replaced")
+        await servers.expect(0, f"{restore} --dry-run", *notes)
+        assert await shop.read("ORDERS") == newer
+        await servers.expect(0, restore, *notes)
+        await expect_family(servers, shop, payloads + newer, "COPY", "ALL")
+
+
+async def restored_queue_stays_healthy_until_it_is_created_again(path: Path) -> None:
+    async def create_queue() -> None:
+        await shop.create("JOBS", retention="workqueue")
+        await add_worker(shop, "JOBS")
+
+    async def work(count: int) -> None:
+        await publish(shop, "JOBS", count)
+        await consume(shop, "JOBS", len(await shop.read("JOBS")))
+
+    for kind in ("--backups", "--repo"):
+        async with shop_servers(path / kind.strip("-"), NEWEST, nodes=3) as servers:
+            shop, options = await start(servers), f"{kind} b {servers.logins()}"
+            await create_queue()
+            await publish(shop, "JOBS", 10)
+            await servers.expect(0, f"backup system {options.replace('--backups', '')}")
+            await shop.api("STREAM.DELETE.JOBS")
+            await servers.expect(0, f"triage --apply --yes {options}")
+            await work(2)
+            await servers.expect(0, f"triage {options}")
+
+            await shop.api("STREAM.DELETE.JOBS")
+            await create_queue()
+            await work(12)
+            await servers.expect(11, f"triage {options}", "created again")
+
+
+async def login_in_the_address_repairs_its_account(path: Path) -> None:
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS")
+        payloads = await publish(shop, "ORDERS", 5)
+        await servers.expect(0, "backup account b --context shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+
+        address = servers.urls[0].replace("//", "//shop:secret-shop@")
+        logins = f"--server {address} --sys-user sys --sys-password secret-sys"
+        triage = await servers.expect(10, f"triage --backups b {logins}")
+        assert "--context" not in triage.stdout and "secret" not in triage.stdout
+        (await servers.run(f"{APPLY} --yes {logins}")).expect(0)
+        assert await shop.read("ORDERS") == payloads
+
+
 async def recover_recreated_upstream(path: Path, version: str, newer: int) -> None:
     async with shop_servers(path, version) as servers:
         shop = await start(servers)
@@ -183,6 +246,51 @@ async def two_purges_are_undone_by_one_plan(path: Path) -> None:
         apply = f"triage --apply --yes --repo r {servers.logins()} --json"
         assert len((await servers.expect(0, apply)).json["plans"]) == 1
         assert await shop.read("ORDERS") == payloads
+
+
+async def each_of_two_purges_has_its_own_gap(path: Path) -> None:
+    """Only ORDERS has a mirror, which fills both of its gaps."""
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await create_family(shop, {"COPY": MIRRORING})
+        await shop.create("AUDIT")
+        payloads, add_point = [], f"lifeboat backup system --repo r {servers.logins()}"
+        for unsaved in (3, 4):
+            for count in (10, unsaved):
+                await servers.run(add_point)
+                payloads += await publish_to_all(shop, count, "COPY")
+                await publish(shop, "AUDIT", count)
+            for stream in ("ORDERS", "AUDIT"):
+                await shop.api(f"STREAM.PURGE.{stream}")
+
+        apply = f"triage --apply --yes --repo r {servers.logins()}"
+        await servers.expect(
+            12,
+            apply,
+            "shop/ORDERS gets 7 messages from shop/COPY",
+            "Lost for good: 7 of the messages that shop/AUDIT got",
+        )
+        assert await shop.read("ORDERS") == payloads
+
+
+async def jobs_that_are_finished_while_the_question_is_open_stay_finished(
+    path: Path,
+) -> None:
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await shop.create("JOBS", retention="workqueue")
+        await add_worker(shop, "JOBS")
+        jobs = await publish(shop, "JOBS", 30)
+        await back_up(servers)
+        await shop.api("STREAM.PURGE.JOBS", {"keep": 10})
+
+        with terminal(servers, f"{APPLY} {servers.logins()}") as session:
+            assert await session.next_question(), session.output
+            assert await consume(shop, "JOBS", 6) == jobs[20:26]
+            session.answer("y")
+            assert not await session.next_question(), session.output
+            assert await session.exit_code() == 0, session.output
+        assert await shop.read("JOBS") == jobs[:20] + jobs[26:]
 
 
 async def many_lost_streams_take_one_question(path: Path) -> None:

@@ -55,20 +55,21 @@ async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
             payloads = await shop.publish("ORDERS", 6)
             await consume(shop, "ORDERS", 4)
             await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+            payloads += await shop.publish("ORDERS", 2)
+            await shop.wait_for("COPY", payloads)
             saved = await stored(shop, "ORDERS")
-            await shop.wait_for("COPY", await shop.publish("ORDERS", 2))
             await shop.api("STREAM.PURGE.ORDERS")
             payloads += await shop.publish("ORDERS", 3)
             await consume(shop, "ORDERS", 2)
             newer = await stored(shop, "ORDERS")
 
             await servers.expect(15, f"{REPLACE} --dry-run", "by 3 newer messages")
-            await servers.expect(12, KEEP, "keeps 3 newer messages", "2, which COPY")
+            await servers.expect(0, KEEP, "keeps 3 newer", "2 messages from COPY")
             assert await stored(shop, "ORDERS") == saved + newer
             await servers.expect(0, f"{KEEP} --no-tally")
             assert await stored(shop, "ORDERS") == saved + newer
-            unfinished = {*payloads[4:6], payloads[-1]}
-            assert set(await consume(shop, "ORDERS", 3)) == unfinished
+            unfinished = {*payloads[4:8], payloads[-1]}
+            assert set(await consume(shop, "ORDERS", 5)) == unfinished
             await shop.wait_for("COPY", await shop.publish("ORDERS", 1))
 
 
@@ -86,8 +87,13 @@ async def mirror_that_is_ahead_of_a_new_stream_needs_the_plan(path: Path) -> Non
         newer = await shop.publish("ORDERS", 3)
 
         harm = "up to sequence 25, but other messages take the sequences after 20"
-        await servers.expect(15, KEEP, harm, "lifeboat triage --apply")
+        account = "restore account . --include ORDERS --if-exists replace --keep-newer"
+        await servers.expect(15, f"{account} {SHOP}", harm, "lifeboat triage --apply")
         assert await shop.read("ORDERS") == newer
+
+        await servers.expect(0, KEEP, "it gets 5 messages from COPY")
+        await expect_messages(shop, "ORDERS", payloads + newer)
+        await expect_messages(shop, "COPY", payloads + newer)
 
 
 async def stream_that_began_again_follows_its_backup(path: Path) -> None:

@@ -20,6 +20,8 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use lifeboat_archive::internal::Sequences;
+
 pub(super) use link::{CopyLink, LinkedUpstream};
 pub(super) use realignment::Realignment;
 pub(super) use tail::{BackupEnd, Tail};
@@ -36,6 +38,10 @@ pub(crate) struct Family {
     pub(super) later_copies: BTreeSet<String>,
     /// What the upstreams of a copy have, as far as the recovery has read them.
     pub(super) upstreams: Vec<Arc<LinkedUpstream>>,
+    /// The keys of the upstreams to which the recovery fits a copy. It has fitted the backup of a missing copy already.
+    pub(super) fitted_upstreams: BTreeSet<String>,
+    /// The jobs of the backup that a queue still had when the plan read it. If one is gone at the restore, a worker has finished it.
+    pub(super) surviving_jobs: Sequences,
     /// Whether the stream has lost nothing, so that its backup is only an earlier snapshot.
     pub(super) is_intact: bool,
 }

@@ -10,6 +10,8 @@ use super::entries::{CopiedEntry, CopyKind, UpstreamEntries};
 pub(crate) struct BackupEnd {
     pub(crate) sequence: u64,
     pub(crate) time_ns: Option<i64>,
+    /// A later backup answers for what the copy has taken after this time.
+    pub(crate) until_ns: i64,
     /// Whether the running upstream has another history than the backup.
     pub(crate) has_parted: bool,
 }
@@ -43,7 +45,10 @@ impl Tail {
             fork: end.has_parted.then_some(0),
         };
         let mut position = end.sequence;
-        for copy in copied {
+        for copy in copied
+            .iter()
+            .take_while(|copy| copy.time_ns <= end.until_ns)
+        {
             // A source can have begun again, or have messages of a history from before the backup.
             if copy.origin <= position
                 || !end.time_ns.is_none_or(|end_ns| copy.is_not_before(end_ns))

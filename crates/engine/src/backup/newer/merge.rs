@@ -191,7 +191,10 @@ impl Merge {
             },
             is_new: is_unrelated && reuses_sequences && alignment.earlier.is_empty(),
             lacking: if self.request.adds_messages() {
-                &self.backup.scan.live - &live - &alignment.republished
+                &self.backup.scan.live
+                    - &live
+                    - &alignment.republished
+                    - &self.request.family.surviving_jobs
             } else {
                 Sequences::new()
             },
@@ -207,6 +210,7 @@ impl Merge {
                 renumbered_from: placement.renumbered_from(),
                 copied_again: dropped.messages.len() - dropped.lost,
                 lost_copies: dropped.lost,
+                common: alignment.common.clone(),
                 ..MergeReport::default()
             },
             placement,

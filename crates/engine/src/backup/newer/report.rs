@@ -12,6 +12,8 @@ use lifeboat_archive::internal::model::effects::Meaning;
 
 #[derive(Debug, Default)]
 pub(crate) struct MergeReport {
+    /// The messages that both the backup and the replaced stream have.
+    pub(crate) common: Sequences,
     pub(super) meaning: Option<Meaning>,
     /// The messages that only the backup had.
     pub(super) returned: u64,

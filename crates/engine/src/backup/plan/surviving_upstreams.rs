@@ -184,7 +184,12 @@ async fn compare(
             plan.guard_taken_jobs(backup, &upstream.key, info, position);
         }
         let family = plan.newer.family.as_ref();
-        let is_realigned = family.is_some_and(|family| family.realigns(&upstream.key));
+        // The recovery has read an upstream in another account with the login of that.
+        let is_unread = upstream.info().is_none();
+        let is_realigned = family.is_some_and(|family| {
+            family.realigns(&upstream.key)
+                || (is_unread && family.fitted_upstreams.contains(&upstream.key))
+        });
         if position == 0 || is_realigned || !(is_mirror || kept.contains(&upstream.key)) {
             continue;
         }

@@ -13,6 +13,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 
 use super::plan::RecoveryPlan;
 use super::repair::{Repair, UpstreamLink, read_upstream};
+use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
 use crate::backup::plan::target_account::TargetAccount;
@@ -35,7 +36,11 @@ pub trait RecoveryProgress: Sync {
     /// Returns the directory in which a stream is saved before its replacement.
     fn saved_directory(&self, label: &str) -> PathBuf;
     /// Reports that the restore of a stream has succeeded.
-    fn restored(&self, label: &str);
+    fn restored(&self, _label: &str) {}
+    /// Returns what shows the progress of the restores.
+    fn transfer(&self) -> &dyn Progress {
+        &()
+    }
 }
 
 impl RecoveryPlan {
@@ -118,9 +123,9 @@ impl RecoveryPlan {
 
 impl Repair {
     async fn detach(&self) -> Result<()> {
-        let sources = self.links.iter().filter(|own| !own.link.is_mirror());
+        let sources = self.links.iter().filter(|linked| !linked.link.is_mirror());
         let keys: BTreeSet<_> = sources
-            .map(|own| SourcePositions::key(&own.link.config))
+            .map(|linked| SourcePositions::key(&linked.link.config))
             .collect();
         if keys.is_empty() {
             return Ok(());
@@ -171,7 +176,7 @@ impl Attempt<'_> {
             &repair.backup,
             plan,
             &options,
-            &(),
+            self.progress.transfer(),
             self.stop.clone(),
         )
         .await?;

@@ -37,6 +37,8 @@ pub(super) struct Gap {
     removal: Removal,
     /// If the stream has lost its history, nothing shows how far it had got. This is the time of the last known message.
     pub(super) open_since_ns: Option<i64>,
+    /// What the accidents before its own have cost.
+    earlier: Bounds,
 }
 
 /// What can have removed the messages of a gap without the accident.
@@ -91,7 +93,17 @@ impl Gap {
             sequences: (absent - known - stored).len(),
             removal,
             open_since_ns: backup.end_time_ns().filter(|_| continuing.is_none()),
+            earlier: Bounds::default(),
         })
+    }
+
+    /// Adds the gap of the accident before this one.
+    pub(super) fn after(self, earlier: Self) -> Self {
+        Self {
+            earlier: earlier.lost(0, 0),
+            open_since_ns: earlier.open_since_ns.or(self.open_since_ns),
+            ..self
+        }
     }
 
     /// Returns how many messages are lost, if `returned` older ones come back and the accidents have removed at least `removed`.
@@ -102,12 +114,13 @@ impl Gap {
             Removal::Work(deliveries) => self.sequences.saturating_sub(deliveries),
             Removal::Replacement => 0,
         };
-        Bounds {
+        let own = Bounds {
             at_least: at_least
                 .max(removed.saturating_sub(returned))
                 .min(self.sequences),
             at_most: self.sequences,
-        }
+        };
+        [self.earlier, own].into_iter().sum()
     }
 }
 

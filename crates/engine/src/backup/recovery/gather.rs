@@ -29,16 +29,20 @@ pub(super) struct Gathered {
 }
 
 /// The content of a copy at one time.
+#[derive(Clone)]
 pub(super) struct Witness {
     pub(super) label: String,
     pub(super) link: CopyLink,
     pub(super) content: StreamBackup,
 }
 
-/// Continues the last backup of a stream with the tails of its copies.
+/// Continues a backup of a stream with the tails of its copies.
 struct Extension {
     backup: StreamBackup,
+    /// The next state of the stream: the backup before a later accident, or the running stream.
     running: Option<StreamBackup>,
+    /// What the copies have taken after this time belongs to a later backup.
+    until_ns: i64,
     /// Mirrors come first, because they have the original times.
     witnesses: Vec<Witness>,
     /// Whether a lowered limit is still removing messages of the running stream, so that the backup has to keep them.
@@ -61,36 +65,26 @@ impl Member<'_> {
         family: &Family,
     ) -> Result<Gathered> {
         let mut backups = self.backups.clone();
-        let newest = match (backups.pop(), &self.running) {
-            (Some(newest), _) => newest,
-            (None, Some(running))
-                if self
-                    .loss()
-                    .is_some_and(|loss| loss.source == LossSource::Mirror) =>
+        if backups.is_empty() {
+            let running = self.running.as_ref();
+            let running = running
+                .ok_or_else(|| BackupError::InvalidInput(String::from("it has no backup")))?;
+            if self
+                .loss()
+                .is_none_or(|loss| loss.source != LossSource::Mirror)
             {
-                emptied(running)?
+                return Ok(Gathered::of_intact(running));
             }
-            (None, Some(running)) => return Ok(Gathered::of_intact(running)),
-            (None, None) => {
-                return Err(BackupError::InvalidInput(String::from("it has no backup")));
-            }
-        };
-        let extension = Extension {
-            backup: newest,
-            running: self.running.clone(),
-            witnesses,
-            is_draining: self.loss().is_some_and(|loss| loss.has_lowered_limit),
-            scratch: self.scratch.clone(),
-        };
-        let mut gathered = run_blocking(move || extension.apply()).await??;
+            backups.push(emptied(running)?);
+        }
+        let mut later = Vec::new();
+        let mut gathered = self.extend(&backups, 0, &witnesses).await?;
+        for index in 1..backups.len() {
+            let next = self.extend(&backups, index, &witnesses).await?;
+            later.push(next.backup.files.path.clone());
+            gathered.add_counts(next);
+        }
 
-        let mut later: Vec<_> = backups
-            .iter()
-            .chain([&gathered.backup])
-            .map(|backup| backup.files.path.clone())
-            .collect();
-        let first = backups.first().unwrap_or(&gathered.backup).clone();
-        later.remove(0);
         if self.placeholder().is_none() && !self.is_in_service() {
             later.extend(self.saved_streams());
         }
@@ -100,9 +94,30 @@ impl Member<'_> {
             Family::default()
         };
         if !later.is_empty() || !family.upstreams.is_empty() {
-            gathered.backup = self.join(first, &later, family).await?;
+            gathered.backup = self.join(gathered.backup, &later, family).await?;
         }
         Ok(gathered)
+    }
+
+    /// Each accident has its own gap, between the backup before it and the next state of the stream.
+    async fn extend(
+        &self,
+        backups: &[StreamBackup],
+        index: usize,
+        witnesses: &[Witness],
+    ) -> Result<Gathered> {
+        let next = backups.get(index + 1);
+        let scratch = self.scratch.join(format!("backup-{index}"));
+        std::fs::create_dir(&scratch).map_err(BackupError::io("creating", &scratch))?;
+        let extension = Extension {
+            backup: backups[index].clone(),
+            running: next.or(self.running.as_ref()).cloned(),
+            until_ns: next.and_then(StreamBackup::end_time_ns).unwrap_or(i64::MAX),
+            witnesses: witnesses.to_vec(),
+            is_draining: next.is_none() && self.loss().is_some_and(|loss| loss.has_lowered_limit),
+            scratch,
+        };
+        run_blocking(move || extension.apply()).await?
     }
 
     async fn join(
@@ -127,6 +142,13 @@ impl Member<'_> {
 }
 
 impl Gathered {
+    fn add_counts(&mut self, later: Self) {
+        for (copy, messages) in later.from_copies {
+            *self.from_copies.entry(copy).or_default() += messages;
+        }
+        self.gap = later.gap.after(self.gap);
+    }
+
     fn of_intact(running: &StreamBackup) -> Self {
         // A consumer that a client deletes before the repair must not return.
         let mut backup = running.clone();
@@ -145,6 +167,7 @@ impl Extension {
         let end = BackupEnd {
             sequence: self.backup.scan.last_sequence,
             time_ns: self.backup.last_time_ns(),
+            until_ns: self.until_ns,
             has_parted: match &self.running {
                 Some(running) => has_parted(&self.backup, running)?,
                 None => true,

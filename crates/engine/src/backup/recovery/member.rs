@@ -36,11 +36,8 @@ pub(super) fn find_relatives(streams: &[SystemStream]) -> Vec<&SystemStream> {
     let mut labels: BTreeSet<_> = damaged.clone().map(|stream| &stream.label).collect();
     loop {
         let is_new_copy = |stream: &&SystemStream| {
-            !labels.contains(&stream.label)
-                && stream
-                    .upstreams
-                    .values()
-                    .any(|upstream| labels.contains(upstream))
+            let mut upstreams = stream.upstreams.values();
+            !labels.contains(&stream.label) && upstreams.any(|upstream| labels.contains(upstream))
         };
         let copies: Vec<_> = streams.iter().filter(is_new_copy).collect();
         if copies.is_empty() {

@@ -17,11 +17,14 @@ mod gather;
 mod limits;
 mod member;
 mod plan;
+mod prediction;
 mod repair;
 mod request;
+mod requested;
 
 pub use execute::RecoveryProgress;
 pub use forecast::{Change, Forecast};
 pub use gap::Bounds;
 pub use plan::RecoveryPlan;
 pub use request::{LossSource, RecoveryRequest, StreamLoss, SystemStream};
+pub use requested::RequestedRestore;

@@ -13,6 +13,7 @@ use super::member::{Member, find_relatives};
 use super::repair::{Outcome, Relations, Repair};
 use super::request::{RecoveryRequest, SystemStream};
 use crate::backup::error::{BackupError, Result};
+use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
@@ -87,14 +88,19 @@ impl RecoveryPlan {
 
     /// Returns the backup with all that a stream gets back, if it is repaired.
     pub fn backup_of(&self, label: &str) -> Option<&Path> {
-        let mut repairs = self.groups.iter().flatten();
-        Some(
-            &repairs
-                .find(|repair| repair.label == label)?
-                .backup
-                .files
-                .path,
-        )
+        Some(&self.repair_of(label)?.backup.files.path)
+    }
+
+    /// Returns the plan for the restore of a stream that has no repaired upstream.
+    pub fn restore_plan_of(&self, label: &str) -> Option<&RestorePlan> {
+        self.repair_of(label)?.plan.as_ref()
+    }
+
+    fn repair_of(&self, label: &str) -> Option<&Repair> {
+        self.groups
+            .iter()
+            .flatten()
+            .find(|repair| repair.label == label)
     }
 }
 
@@ -190,13 +196,12 @@ impl<'a> Planner<'a> {
             .is_ok_and(|config| StreamConfig::of(&config).is_queue());
         let mut relations = Relations {
             earlier,
+            has_copies: self.request.streams.iter().any(|copy| copy.copies(label)),
             witnesses: Vec::new(),
             later_copies: BTreeSet::new(),
             harms: Vec::new(),
-            allowances: self.request.allowances,
+            request: self.request,
         };
-        let copies_it =
-            |copy: &SystemStream| copy.upstreams.values().any(|upstream| upstream == label);
         let describe_harm = |copy: &str, reason: &str| {
             format!("its copy {copy} can skip or repeat messages afterwards, because {reason}")
         };
@@ -205,7 +210,7 @@ impl<'a> Planner<'a> {
             .iter()
             .skip(level + 1)
             .flatten()
-            .filter(|copy| copies_it(copy.stream))
+            .filter(|copy| copy.stream.copies(label))
         {
             let links = copy.links_to(label);
             let is_handled = !copy.backups.is_empty() || (!links.is_empty() && !is_queue);
@@ -237,7 +242,7 @@ impl<'a> Planner<'a> {
             .sort_by_key(|witness| !witness.link.is_mirror());
         // The plan of the restore checks the other copies in its own account.
         for UnreadStream { stream, reason } in self.unread.values() {
-            if copies_it(stream) && stream.account != *account {
+            if stream.copies(label) && stream.account != *account {
                 relations.harms.push(describe_harm(
                     &stream.label,
                     &format!("it was not read ({reason})"),
@@ -268,11 +273,7 @@ impl<'a> Planner<'a> {
             let upstreams = running_cause.map(Member::upstreams).unwrap_or_default();
             for member in members() {
                 let label = &member.stream.label;
-                let is_copy = member
-                    .stream
-                    .upstreams
-                    .values()
-                    .any(|upstream| *upstream == cause);
+                let is_copy = member.stream.copies(&cause);
                 let is_upstream = upstreams.values().any(|upstream| upstream == label);
                 if (is_copy || is_upstream) && outcomes[label].repair.is_some() {
                     let reason = format!("it has to be repaired together with {cause}");

@@ -6,15 +6,14 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::forecast::{Change, Forecast};
-use super::gap::Bounds;
-use super::gather::{Gathered, Witness};
+use super::gather::Witness;
 use super::limits::find_lowered;
 use super::member::Member;
-use super::request::LossSource;
+use super::request::{LossSource, RecoveryRequest};
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::family::{CopyLink, Family, LinkedUpstream};
-use crate::backup::newer::{Merge, MergeReport, MergeRequest, Merged};
+use crate::backup::newer::{Merge, MergeRequest, Merged};
 use crate::backup::options::{IfExists, KeepNewer, RestoreOptions};
 use crate::backup::overrides::Overrides;
 use crate::backup::plan::plan_stream::{check_target, plan_stream};
@@ -23,15 +22,13 @@ use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::Connection;
+use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Allowances, Kind, topics};
-use lifeboat_archive::internal::time_text;
+use lifeboat_archive::internal::model::finding::{Kind, topics};
 
 /// A copy takes 15 to 35 seconds to notice that its upstream was replaced (measured on 2.15.1), and a restored one connects at once.
 /// So a copy up to this size is replaced even if it fits, unless it has publishers of its own.
 const QUICK_REPLACEMENT_BYTES: u64 = 64 << 20;
-const NANOSECONDS: i64 = 1_000_000_000;
 
 /// A stream as it will be.
 pub(super) struct Outcome {
@@ -47,7 +44,8 @@ pub(super) struct Repair {
     pub(super) name: String,
     pub(super) connection: Connection,
     pub(super) backup: StreamBackup,
-    pub(super) overrides: Overrides,
+    /// They have no family.
+    options: RestoreOptions,
     /// The saved values of the limits that are still removing its messages.
     pub(super) limits: Vec<(String, Value)>,
     /// It has no upstreams, because those change before the restore.
@@ -56,7 +54,6 @@ pub(super) struct Repair {
     pub(super) links: Vec<UpstreamLink>,
     /// The labels of its upstreams that are repaired first.
     pub(super) repaired_upstreams: BTreeSet<String>,
-    pub(super) allowances: Allowances,
     /// Not set if the repair of an upstream outdates it.
     pub(super) plan: Option<RestorePlan>,
 }
@@ -72,12 +69,13 @@ pub(super) struct UpstreamLink {
 pub(super) struct Relations<'a> {
     /// The outcomes of the streams that are repaired before it, by their labels.
     pub(super) earlier: &'a BTreeMap<String, Outcome>,
+    pub(super) has_copies: bool,
     pub(super) witnesses: Vec<Witness>,
     /// The names of its copies in the same account that the recovery deals with.
     pub(super) later_copies: BTreeSet<String>,
     /// What its restore does to copies in other accounts that the recovery can't deal with.
     pub(super) harms: Vec<String>,
-    pub(super) allowances: &'a Allowances,
+    pub(super) request: RecoveryRequest<'a>,
 }
 
 impl Member<'_> {
@@ -91,21 +89,16 @@ impl Member<'_> {
         if self.loss().is_none() && links.is_empty() {
             return Ok(outcome);
         }
-        let mut family = Family {
-            later_copies: relations.later_copies,
-            upstreams: Vec::new(),
-            is_intact: self
-                .loss()
-                .is_none_or(|loss| loss.source == LossSource::Itself),
-        };
-        for UpstreamLink { link, upstream } in &links {
-            if let Some(content) = &relations.earlier[upstream].content {
-                family.upstreams.push(read_upstream(link, content).await?);
-            }
-        }
+        let mut family = self.read_family(&links, &relations).await?;
         let gathered = self.gather(relations.witnesses, &family).await?;
-        let overrides = self.choose_settings()?;
-        let merged = self.merge(&gathered.backup, &overrides, &family).await?;
+        let requested = relations.request.requested;
+        let options = match requested.filter(|_| self.loss().is_some()) {
+            Some(options) => options.clone(),
+            None => self.choose_options(relations.request)?,
+        };
+        let merged = self
+            .merge(&gathered.backup, &options.overrides, &family)
+            .await?;
 
         let mut repaired_upstreams: BTreeSet<_> = self.upstreams().into_values().collect();
         repaired_upstreams.retain(|label| {
@@ -116,19 +109,27 @@ impl Member<'_> {
         });
         let mut repaired_links = links
             .iter()
-            .filter(|own| repaired_upstreams.contains(&own.upstream));
+            .filter(|linked| repaired_upstreams.contains(&linked.upstream));
         let is_disconnected = repaired_links.clone().next().is_some();
         let restarts =
-            self.target.restarts_sources() && repaired_links.any(|own| !own.link.is_mirror());
-        outcome.forecast = self.describe(&gathered, &merged, &overrides, restarts)?;
+            self.target.restarts_sources() && repaired_links.any(|linked| !linked.link.is_mirror());
+        outcome.forecast = self.describe(&gathered, &merged, &options.overrides, restarts)?;
+        let is_requested = requested.is_some() && self.loss().is_some();
+        if outcome.forecast.change == Change::None
+            && (is_requested || self.lacks_sequences(&merged, relations.has_copies)?)
+        {
+            outcome.forecast.change = Change::Replace;
+        }
         let is_optional = outcome.forecast.change == Change::None;
-        let is_quick =
-            merged.backup.bytes() <= QUICK_REPLACEMENT_BYTES && !outcome.forecast.pauses_writes;
-        if is_optional && !(is_disconnected && is_quick && merged.realignment.only_copies == 0) {
+        let is_quick = merged.backup.bytes() <= QUICK_REPLACEMENT_BYTES
+            && merged.realignment.only_copies == 0
+            && !outcome.forecast.pauses_writes;
+        if is_optional && !(is_disconnected && is_quick && requested.is_none()) {
             outcome.forecast.pauses_writes = false;
             return Ok(outcome);
         }
 
+        family.surviving_jobs = self.find_surviving_jobs(&merged)?;
         let mut repair = Repair {
             label: self.stream.label.clone(),
             name: self.stream.name.clone(),
@@ -139,7 +140,7 @@ impl Member<'_> {
             } else {
                 Vec::new()
             },
-            overrides,
+            options,
             family: Family {
                 upstreams: Vec::new(),
                 ..family.clone()
@@ -150,7 +151,6 @@ impl Member<'_> {
                 Vec::new()
             },
             repaired_upstreams,
-            allowances: relations.allowances.clone(),
             plan: None,
         };
         let warnings = match repair.check(self.target, family, relations.harms).await {
@@ -161,12 +161,35 @@ impl Member<'_> {
             outcome.forecast.change = Change::Realign;
         }
         outcome.forecast.warnings.extend(warnings);
-        outcome.forecast.detaches_sources = repair.links.iter().any(|own| !own.link.is_mirror());
+        outcome.forecast.detaches_sources =
+            repair.links.iter().any(|linked| !linked.link.is_mirror());
         Ok(Outcome {
             content: Some(merged.backup),
             repair: Some(repair),
             ..outcome
         })
+    }
+
+    /// Reads the upstreams of a copy as they will be.
+    async fn read_family(
+        &self,
+        links: &[UpstreamLink],
+        relations: &Relations<'_>,
+    ) -> Result<Family> {
+        let mut family = Family {
+            later_copies: relations.later_copies.clone(),
+            is_intact: self
+                .loss()
+                .is_none_or(|loss| loss.source == LossSource::Itself),
+            ..Family::default()
+        };
+        for UpstreamLink { link, upstream } in links {
+            if let Some(content) = &relations.earlier[upstream].content {
+                family.fitted_upstreams.insert(link.upstream_key.clone());
+                family.upstreams.push(read_upstream(link, content).await?);
+            }
+        }
+        Ok(family)
     }
 
     /// A healthy copy is compared only with the upstreams that change. A queue has finished most of what its copies have.
@@ -194,15 +217,33 @@ impl Member<'_> {
     }
 
     /// The limits from before the accident return. All other settings stay as they are now.
-    fn choose_settings(&self) -> Result<Overrides> {
+    fn choose_options(&self, request: RecoveryRequest<'_>) -> Result<RestoreOptions> {
         let mut set = self.find_lowered_limits()?;
         if self.loss().is_some_and(|loss| loss.leaves_memory) {
             set.push((String::from("storage"), Value::from("file")));
         }
-        Ok(Overrides {
-            set,
-            ..Overrides::default()
+        Ok(RestoreOptions {
+            overrides: Overrides {
+                set,
+                ..Overrides::default()
+            },
+            if_exists: IfExists::Replace,
+            allowances: request.allowances.clone(),
+            ..RestoreOptions::default()
         })
+    }
+
+    /// A lowered limit also removes jobs that no worker has finished.
+    fn find_surviving_jobs(&self, merged: &Merged) -> Result<Sequences> {
+        let only_workers_remove =
+            StreamConfig::of(&self.config()?).is_queue() && self.find_lowered_limits()?.is_empty();
+        let report = merged
+            .reports
+            .last()
+            .filter(|_| only_workers_remove && self.is_in_service());
+        Ok(report
+            .map(|report| report.common.clone())
+            .unwrap_or_default())
     }
 
     fn find_lowered_limits(&self) -> Result<Vec<(String, Value)>> {
@@ -238,101 +279,16 @@ impl Member<'_> {
             .await?;
         merge.finish().await
     }
-
-    /// A source `restarts` when it notices that its upstream was replaced.
-    fn describe(
-        &self,
-        gathered: &Gathered,
-        merged: &Merged,
-        overrides: &Overrides,
-        restarts: bool,
-    ) -> Result<Forecast> {
-        let (config, realignment, report) =
-            (self.config()?, merged.realignment, merged.reports.last());
-        if realignment.only_copies > 0 {
-            return Ok(Forecast {
-                warnings: vec![format!(
-                    "it stays as it is, because it has the only copy of {}, which its upstream can't take back",
-                    count(realignment.only_copies, "message")
-                )],
-                ..Forecast::unchanged(&self.stream.label)
-            });
-        }
-        let returned = report.map_or(
-            merged.backup.scan.live.len(),
-            MergeReport::returned_messages,
-        );
-        let mut forecast = Forecast {
-            // The backup of a copy can have the duplicates that an earlier repair has removed.
-            comes_back: returned.saturating_sub(realignment.duplicates),
-            from_copies: gathered.from_copies.clone(),
-            left_out: report.map_or(0, MergeReport::missing_messages),
-            duplicates: realignment.duplicates,
-            copied_again: realignment.copied_again,
-            repeats: report
-                .map(MergeReport::possible_repeats)
-                .unwrap_or_default(),
-            returning_consumers: report
-                .map(|report| report.returned_consumers().to_vec())
-                .unwrap_or_default(),
-            settings: overrides.set.iter().cloned().collect(),
-            warnings: report.map(MergeReport::missing).unwrap_or_default(),
-            ..Forecast::unchanged(&self.stream.label)
-        };
-        let gains = forecast.comes_back > 0
-            || !forecast.returning_consumers.is_empty()
-            || !forecast.settings.is_empty();
-        forecast.change = if self.info().is_none() {
-            Change::Create
-        } else if gains {
-            Change::Replace
-        } else if realignment.is_needed || restarts || self.is_interrupted() {
-            Change::Realign
-        } else {
-            Change::None
-        };
-        let settings = StreamConfig::of(&config);
-        forecast.pauses_writes = self.info().is_some() && settings.subjects().next().is_some();
-        // A copy gets from its upstreams what it has received after its backup.
-        if !settings.is_copy() {
-            self.add_losses(&mut forecast, gathered, merged);
-        }
-        Ok(forecast)
-    }
-
-    fn add_losses(&self, forecast: &mut Forecast, gathered: &Gathered, merged: &Merged) {
-        let removed = self.loss().map_or(0, |loss| loss.messages);
-        forecast.gone = gathered
-            .gap
-            .lost(forecast.comes_back + forecast.left_out, removed);
-        // Its limits would remove the messages again, as they have before a consumer received them.
-        if merged.reports.iter().any(MergeReport::has_evicted) && forecast.comes_back == 0 {
-            forecast.gone = Bounds {
-                at_least: removed,
-                at_most: removed.max(forecast.gone.at_most),
-            };
-        }
-        // A copy has followed the stream until the accident, unless it was behind.
-        let open_since_ns = gathered
-            .gap
-            .open_since_ns
-            .filter(|_| gathered.from_copies.is_empty());
-        forecast.unknown_since =
-            open_since_ns.map(|time_ns| time_text(Some(time_ns - time_ns % NANOSECONDS)));
-    }
 }
 
 impl Repair {
     pub(super) fn options(&self, family: Family) -> RestoreOptions {
         RestoreOptions {
-            overrides: self.overrides.clone(),
-            if_exists: IfExists::Replace,
             keep_newer: Some(KeepNewer {
                 family: Some(family),
                 ..KeepNewer::default()
             }),
-            allowances: self.allowances.clone(),
-            ..RestoreOptions::default()
+            ..self.options.clone()
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate::backup::options::RestoreOptions;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::model::finding::Allowances;
 
@@ -13,6 +14,9 @@ pub struct RecoveryRequest<'a> {
     /// By the ids of their accounts.
     pub connections: &'a BTreeMap<String, Connection>,
     pub allowances: &'a Allowances,
+    /// The options of a restore that the user has asked for. The damaged stream is then replaced even if it gains nothing, and a
+    /// copy only if it would not follow otherwise.
+    pub requested: Option<&'a RestoreOptions>,
     /// It needs room for a snapshot of each damaged stream and of its copies.
     pub work_directory: &'a Path,
 }
@@ -27,6 +31,13 @@ pub struct SystemStream {
     /// The labels of its upstreams, by their names in the headers of its messages.
     pub upstreams: BTreeMap<String, String>,
     pub loss: Option<StreamLoss>,
+}
+
+impl SystemStream {
+    /// Whether it mirrors or sources the stream with this label.
+    pub(super) fn copies(&self, label: &str) -> bool {
+        self.upstreams.values().any(|upstream| upstream == label)
+    }
 }
 
 #[derive(Debug, Clone)]

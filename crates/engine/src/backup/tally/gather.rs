@@ -165,7 +165,7 @@ impl Sources<'_> {
                 Err(reason) => self.uncompared.push(reason),
             }
         }
-        if !upstreams.is_empty() && !self.wait_for_copies().await {
+        if !upstreams.is_empty() && !self.wait_for_copies(&upstreams).await {
             let reason = "its upstreams, because it is still copying them";
             self.uncompared.push(reason.to_owned());
             return Ok(());
@@ -225,14 +225,25 @@ impl Sources<'_> {
     }
 
     /// Returns whether the stream has heard from each upstream, and reports no lag.
-    async fn wait_for_copies(&self) -> bool {
+    async fn wait_for_copies(&self, upstreams: &[Relative<'_>]) -> bool {
+        // The mirror of a restored queue reports no lag for ten seconds before it takes the waiting jobs (measured on 2.15.1).
+        let has_jobs = |upstream: &&Relative<'_>| {
+            upstream.info.settings().is_queue()
+                && upstream.info.state.messages > 0
+                && upstream.filter.subjects.is_empty()
+        };
+        let queue_end = upstreams
+            .iter()
+            .find(has_jobs)
+            .map_or(0, |queue| queue.info.state.last_seq);
         let caught_up = until(COPY_TIMEOUT, || async {
             let Ok(info) = self.connection.leader_info(self.request.stream).await else {
                 return Probe::Pending(String::from("it has no leader"));
             };
             let links = info.mirror.iter().chain(&info.sources);
             let mut own = links.filter(|link| link.external.is_none());
-            if own.all(|link| link.last_seen().is_some() && link.lag == 0) {
+            let is_behind = info.mirror.is_some() && info.state.last_seq < queue_end;
+            if !is_behind && own.all(|link| link.last_seen().is_some() && link.lag == 0) {
                 Probe::Ready(())
             } else {
                 Probe::Pending(String::from("it is still copying"))
