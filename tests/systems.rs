@@ -180,7 +180,7 @@ cases! {
     #[ignore = "slow"]
     lost_majority_is_restored_if_the_survivor_is_older,
     #[ignore = "slow"]
-    copies_are_not_restored_onto_a_new_upstream,
+    lost_copies_follow_a_new_upstream,
 }
 
 cases! {
@@ -222,7 +222,7 @@ cases! {
     #[ignore = "slow"]
     last_good_names_a_drained_queue_that_is_ahead,
     #[ignore = "slow"]
-    copies_that_have_outlived_their_upstream_stay_in_doubt,
+    saved_copies_give_back_what_their_upstream_has_lost,
     #[ignore = "slow"]
     backups_of_two_histories_do_not_fit_together,
     source_that_starts_beyond_a_restored_stream_is_named,
@@ -370,7 +370,7 @@ cases! {
     replaced_copy_takes_no_job_of_its_restored_queue,
     #[ignore = "slow"]
     mirror_that_is_ahead_does_not_lengthen_its_queue,
-    mirror_is_not_restored_onto_a_new_queue,
+    restored_mirror_skips_no_job_of_a_new_queue,
     #[ignore = "slow"]
     purge_behind_a_full_source_is_found,
     #[ignore = "slow"]
@@ -598,6 +598,10 @@ cases! {
 cases! {
     families:
     purged_stream_and_its_copies_take_one_question,
+    keep_newer_repairs_the_copies_too,
+    #[ignore = "slow"]
+    restored_queue_stays_healthy_until_it_is_created_again,
+    login_in_the_address_repairs_its_account,
     source_that_has_begun_anew_gives_its_messages_back,
     #[ignore = "slow"]
     source_that_has_skipped_messages_gets_them,
@@ -605,6 +609,8 @@ cases! {
     known_gap_gives_12_and_a_dry_run_changes_nothing,
     lowered_limit_returns_and_a_later_edit_stays,
     two_purges_are_undone_by_one_plan,
+    each_of_two_purges_has_its_own_gap,
+    jobs_that_are_finished_while_the_question_is_open_stay_finished,
     #[ignore = "slow"]
     many_lost_streams_take_one_question,
     repeated_work_alone_gives_0,

@@ -14,19 +14,7 @@ pub(crate) fn triage_text(triage: &Triage, detail: Detail) -> String {
     if triage.steps.is_empty() {
         return situation;
     }
-    let advice = triage.has_repair_of_copies().then_some(
-        "\n\nPrefer --apply to these commands. It also takes messages from mirrors and sources, and keeps those in step.",
-    );
-    format!(
-        "{situation}{}\n\n{}",
-        advice.unwrap_or_default(),
-        steps_text(triage)
-    )
-}
-
-/// Formats the steps of a triage, with their answers.
-fn steps_text(triage: &Triage) -> String {
-    step_lines(&triage.steps).join("\n")
+    format!("{situation}\n\n{}", step_lines(&triage.steps).join("\n"))
 }
 
 /// Formats a triage without its steps.

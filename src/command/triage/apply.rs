@@ -7,6 +7,7 @@ use glob::Pattern;
 use super::examine::{Knowledge, connect, examine};
 use super::journal_file::{FILE, JournalFile};
 use super::operator::{Operator, Reply, stopped};
+use super::saved_backups::find_saved_logins;
 use super::server_steps::{Progress, ServerRepairs};
 use super::stream_repairs::StreamRepairs;
 use crate::cli::Triage as Arguments;
@@ -29,8 +30,8 @@ const MAX_FRUITLESS_PLANS: u32 = 3;
 /// A further plan for the streams takes a further backup or consumer, or a new loss.
 const MAX_STREAM_PLANS: u32 = 4;
 
-struct Recovery<'a> {
-    arguments: &'a Arguments,
+struct Recovery {
+    arguments: Arguments,
     operator: Operator,
     file: JournalFile,
     report: RecoveryReport,
@@ -39,6 +40,8 @@ struct Recovery<'a> {
     last_steps: Vec<(Action, Option<String>)>,
     fruitless_plans: u32,
     stream_plans: u32,
+    /// Comparing the copies takes most of a triage's time, so it waits until nothing else is left to do.
+    is_preliminary: bool,
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Outcome {
@@ -51,9 +54,10 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
         ))?;
     }
     let mut recovery = Recovery {
-        arguments: &arguments,
         operator,
         file: interrupted.unwrap_or_else(|| JournalFile::begin(&arguments)),
+        is_preliminary: !arguments.dry_run,
+        arguments,
         report: RecoveryReport::default(),
         last_change: Instant::now(),
         last_steps: Vec::new(),
@@ -62,6 +66,7 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     };
     let outcome = Box::pin(recovery.run()).await;
     let Recovery {
+        arguments,
         operator,
         file,
         report,
@@ -90,18 +95,27 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
     })
 }
 
-impl Recovery<'_> {
+impl Recovery {
     async fn run(&mut self) -> Outcome {
         loop {
             let triage = Box::pin(self.examine()).await?;
+            if let Some(connect) =
+                Box::pin(find_saved_logins(&self.arguments.connect, &triage)).await
+            {
+                self.arguments.connect = connect;
+                continue;
+            }
             self.file.journal.add_triage(&triage);
             self.report.triage = Some(triage.clone());
             match next_stage(&triage, &self.file.journal, self.last_change.elapsed()) {
+                Stage::Done | Stage::Undecided if self.is_preliminary => {
+                    self.is_preliminary = false
+                }
                 Stage::Done => return Box::pin(self.finish(&triage)).await,
                 Stage::Streams(work) if self.stream_plans < MAX_STREAM_PLANS => {
                     self.stream_plans += 1;
                     let mut repairs = StreamRepairs {
-                        arguments: self.arguments,
+                        arguments: &self.arguments,
                         operator: &self.operator,
                         file: &mut self.file,
                         report: &mut self.report,
@@ -132,10 +146,13 @@ impl Recovery<'_> {
     /// A person can start servers if none responds, and can have declared a running server lost.
     async fn examine(&mut self) -> Result<Triage, Failure> {
         loop {
-            let knowledge = Knowledge::of(self.arguments).with(&self.file.journal);
+            let knowledge = Knowledge {
+                is_preliminary: self.is_preliminary,
+                ..Knowledge::of(&self.arguments).with(&self.file.journal)
+            };
             let failure = match self
                 .operator
-                .unless_stopped(examine(self.arguments, knowledge))
+                .unless_stopped(examine(&self.arguments, knowledge))
                 .await
             {
                 Ok(triage) => return Ok(triage),
@@ -172,7 +189,7 @@ impl Recovery<'_> {
                 .tell(&format!("\n{}", situation_text(triage, ui::detail())))?;
         }
         let mut repairs = ServerRepairs {
-            arguments: self.arguments,
+            arguments: &self.arguments,
             operator: &self.operator,
             file: &mut self.file,
             unchanged: self.last_change.elapsed(),
@@ -205,7 +222,7 @@ impl Recovery<'_> {
 
     /// Records what the plan has called gone or repeated, so that later triages are quiet.
     async fn accept(&mut self, acceptance: Acceptance) -> Result<(), Failure> {
-        let Knowledge { backups, .. } = Knowledge::of(self.arguments).with(&self.file.journal);
+        let Knowledge { backups, .. } = Knowledge::of(&self.arguments).with(&self.file.journal);
         let names: Vec<_> = acceptance
             .names
             .iter()
@@ -215,7 +232,7 @@ impl Recovery<'_> {
             Sources::new(&backups, &self.arguments.repo, true).filter(|_| !names.is_empty())
         {
             let recording = async {
-                let (system, logins) = connect(self.arguments).await?;
+                let (system, logins) = connect(&self.arguments).await?;
                 let target = Target::System(SystemTarget { system, logins });
                 record(&target, sources, &mut Recorder::new(&names, &backups)).await
             };

@@ -27,6 +27,8 @@ pub(super) struct Knowledge {
     pub(super) lost: Vec<String>,
     pub(super) backups: Vec<PathBuf>,
     pub(super) accepted: Vec<Pattern>,
+    /// See [`TriageOptions::is_preliminary`].
+    pub(super) is_preliminary: bool,
 }
 
 impl Knowledge {
@@ -35,6 +37,7 @@ impl Knowledge {
             lost: arguments.lost.clone(),
             backups: arguments.backups.clone(),
             accepted: arguments.dismiss.clone(),
+            is_preliminary: false,
         }
     }
 
@@ -81,6 +84,7 @@ pub(super) async fn examine(
 
     options.logins = logins;
     options.lost = knowledge.lost;
+    options.is_preliminary = knowledge.is_preliminary;
     options.dismissed = knowledge.accepted;
     options.within = limit.saturating_sub(began.elapsed() + RESERVE);
     Ok(triage(&system, &options).await?)
@@ -105,6 +109,7 @@ fn options_of(arguments: &Arguments, knowledge: &Knowledge) -> TriageOptions {
         .map(|path| path.display().to_string())
         .collect();
 
+    options.is_for_program = arguments.json;
     options.allowances = arguments.allow.allowances();
     let words = &mut options.triage_words;
     for allowance in &options.allowances.0 {

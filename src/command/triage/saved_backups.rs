@@ -5,7 +5,7 @@ use std::path::Path;
 
 use lifeboat_repository::internal::Purpose;
 
-use crate::cli::{DrillBackupArgs, FromRepo, Triage as Arguments, moment};
+use crate::cli::{DrillBackupArgs, FromRepo, SystemConnect, Triage as Arguments, moment};
 use crate::command::Failure;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::repo_source::Source;
@@ -15,22 +15,12 @@ use lifeboat_archive::internal::offline::LoginSource;
 use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::{BackupPlace, Triage};
 
-/// Returns the connections by the ids of their accounts. Without any login, it tries those with which the backups were taken.
+/// Returns the connections by the ids of their accounts.
 pub(super) async fn log_in(
     arguments: &Arguments,
     triage: &Triage,
 ) -> Result<BTreeMap<String, Connection>, Failure> {
-    let mut connect = arguments.connect.clone();
-    if connect.context.is_empty() && connect.creds_dir.is_empty() {
-        for login in &triage.saved_logins {
-            if let LoginSource::Context(name) = login {
-                connect.context.push(name.clone());
-            } else if let LoginSource::CredsDir(directory) = login {
-                connect.creds_dir.push(directory.clone());
-            }
-        }
-    }
-    let (system, logins) = Box::pin(connect.open()).await?;
+    let (system, logins) = Box::pin(arguments.connect.open()).await?;
     let accounts: BTreeSet<_> = triage
         .streams
         .iter()
@@ -41,6 +31,29 @@ pub(super) async fn log_in(
         ui::status(&format!("warning: {failure}"));
     }
     Ok(connections)
+}
+
+/// Returns the logins with which the backups were taken, if the user has passed none and this machine has them.
+pub(super) async fn find_saved_logins(
+    given: &SystemConnect,
+    triage: &Triage,
+) -> Option<SystemConnect> {
+    if !given.context.is_empty() || !given.creds_dir.is_empty() {
+        return None;
+    }
+    let mut connect = given.clone();
+    for login in &triage.saved_logins {
+        if let LoginSource::Context(name) = login {
+            connect.context.push(name.clone());
+        } else if let LoginSource::CredsDir(directory) = login {
+            connect.creds_dir.push(directory.clone());
+        }
+    }
+    connect
+        .read_logins(&connect.system_settings().ok()?)
+        .await
+        .ok()?;
+    (!connect.context.is_empty() || !connect.creds_dir.is_empty()).then_some(connect)
 }
 
 /// The point of a repository is exported, and removed with the result.

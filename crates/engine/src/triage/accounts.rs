@@ -100,7 +100,7 @@ impl Draft<'_> {
     }
 
     /// An older JWT can lack limits, imports and revocations.
-    pub(super) fn push_newer_jwts(&mut self) {
+    fn push_newer_jwts(&mut self) {
         let mut by_backup = BTreeMap::<_, (_, Vec<_>)>::new();
         for id in &self.situation.outdated {
             let name = self.situation.account_name(id);

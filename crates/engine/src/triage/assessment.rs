@@ -1,14 +1,12 @@
 //! Reduces the evidence and the findings to what the planner needs, and says in a sentence what has happened.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::finding::{Finding, Findings, list};
 use super::outage::{Basis, GroupState, MetaState, Need, Outage, ServerState, StreamState};
 use super::problem::Problem;
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
-use crate::audit::Obstacle;
-use crate::copies::UpstreamName;
 use crate::survey::SeenStream;
 use lifeboat_archive::internal::model::config::Storage;
 use lifeboat_archive::internal::model::count;
@@ -21,18 +19,9 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     } else {
         MetaState::Leaderless
     };
-    let account_limits = situation
-        .obstacles
+    let streams = findings
         .iter()
-        .filter(|obstacle| obstacle.node().is_none());
-    let linked = find_linked(situation, findings);
-    let streams = findings.iter().map(|(key, finding)| {
-        let state = StreamState {
-            is_linked: linked.contains(key.name.as_str()),
-            ..assess_stream(finding, situation.seen(key))
-        };
-        (key.clone(), state)
-    });
+        .map(|(key, finding)| (key.clone(), assess_stream(finding, situation.seen(key))));
     Outage {
         servers: assess_servers(situation),
         meta,
@@ -44,27 +33,9 @@ pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
         stragglers: situation.observed.health.stragglers.clone(),
         has_unusable_account: situation.has_unusable_account(),
         detached_servers: situation.detached_servers().into_iter().collect(),
-        full_accounts: account_limits
-            .filter_map(Obstacle::account)
-            .cloned()
-            .collect(),
+        full_accounts: situation.full_accounts(),
         streams: streams.collect(),
     }
-}
-
-/// Returns the names of the copies and of their upstreams. Accounts are ignored, because not all imports are known.
-fn find_linked<'a>(situation: &'a Situation, findings: &'a Findings) -> BTreeSet<&'a str> {
-    let mut linked = BTreeSet::new();
-    for (key, finding) in findings {
-        for upstream in finding
-            .config(situation, key)
-            .into_iter()
-            .flat_map(UpstreamName::all_of)
-        {
-            linked.extend([upstream.name, key.name.as_str()]);
-        }
-    }
-    linked
 }
 
 fn assess_servers(situation: &Situation) -> BTreeMap<String, ServerState> {
@@ -105,7 +76,6 @@ fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
         is_in_memory: seen.is_some_and(|seen| seen.store() == Storage::Memory),
         group,
         has_single_consumer: seen.is_some_and(|seen| seen.single_consumers().next().is_some()),
-        is_linked: false,
         lacks_servers: finding.new_nodes.is_some(),
     }
 }
@@ -179,8 +149,7 @@ fn summarize_streams(outage: &Outage) -> Option<String> {
             &[
                 Need::Restore(Suspicion),
                 Need::Salvage(Suspicion),
-                Need::ChoiceOfHistory,
-                Need::Republication,
+                Need::Choice,
             ],
             "you have to decide about the messages of",
         ),

@@ -17,12 +17,6 @@ use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::internal::files::is_repository;
 use lifeboat_archive::internal::offline::LoginSource;
 
-/// A restore in place loses no message of the stream that it replaces.
-pub(super) const REPLACE: [&str; 3] = ["--if-exists", "replace", "--keep-newer"];
-
-/// A later plan repairs the mirrors and sources that a restore leaves ahead of their upstream.
-pub(super) const ALLOW_HARMED_COPIES: [&str; 2] = ["--allow", "harmed-copies"];
-
 /// Passes the password of `--sys-user` on to `nats`. The shell reports a variable that is not set.
 const SYSTEM_PASSWORD: &str = r#"NATS_PASSWORD="${LIFEBOAT_SYS_PASSWORD:?}" "#;
 
@@ -85,17 +79,6 @@ impl<'a> Commands<'a> {
         accounts
             .filter_map(|account| account.login.clone())
             .collect()
-    }
-
-    /// Whether a running stream can be a mirror or source of this one. The imports of an account can be unknown.
-    pub(super) fn has_copy(self, key: &StreamKey) -> bool {
-        let copies = self.situation.observed.last.streams.keys();
-        let mut upstreams = copies.flat_map(|copy| self.situation.links().names(copy));
-        upstreams.any(|upstream| upstream.name == key.name)
-    }
-
-    pub(super) fn system_of(self, backup: &Path) -> Option<&'a SavedSystem> {
-        self.systems().find(|one| backup.starts_with(&one.location))
     }
 
     /// Returns the logins and the backups, which `triage`, `audit` and `accept` take alike.
@@ -168,23 +151,28 @@ impl<'a> Commands<'a> {
         words
     }
 
-    /// Returns the option for the key of a repository, if that is encrypted.
-    pub(super) fn identity_for(self, location: &Path) -> Vec<String> {
-        let accounts = self
+    fn is_encrypted(self, location: &Path) -> bool {
+        let backups = self.options.backups.iter();
+        let accounts = backups.flat_map(|all| all.accounts.values());
+        let mut encrypted = accounts.flat_map(|account| &account.encrypted);
+        encrypted.any(|repository| repository.starts_with(location))
+    }
+
+    /// Returns a placeholder for the key of an encrypted repository, if the user has passed none.
+    pub(super) fn missing_identity(self, location: &Path) -> Option<Vec<String>> {
+        (self.options.identities.is_empty() && self.is_encrypted(location))
+            .then(|| option_words("--identity", SOME_KEY))
+    }
+
+    fn identity_for(self, location: &Path) -> Vec<String> {
+        let files = self
             .options
-            .backups
+            .identities
             .iter()
-            .flat_map(|all| all.accounts.values());
-        match accounts
-            .flat_map(|one| &one.encrypted)
-            .any(|one| one.starts_with(location))
-        {
-            true if self.options.identities.is_empty() => option_words("--identity", SOME_KEY),
-            true => (self.options.identities.iter())
-                .flat_map(|file| option_words("--identity", file))
-                .collect(),
-            false => Vec::new(),
-        }
+            .filter(|_| self.is_encrypted(location));
+        let given = files.flat_map(|file| option_words("--identity", file));
+        self.missing_identity(location)
+            .unwrap_or_else(|| given.collect())
     }
 
     fn restore_system(self, saved: &SavedSystem, at: &str, rest: Vec<String>) -> Invocation {
@@ -218,39 +206,17 @@ impl<'a> Commands<'a> {
         )
     }
 
-    /// Restores these streams, or everything if the servers have nothing.
-    pub(super) fn restore_streams(
-        self,
-        saved: &SavedSystem,
-        at: &str,
-        streams: &[&StreamKey],
-        is_everything: bool,
-    ) -> Invocation {
-        let (mut words, mut logins) = (Vec::new(), BTreeSet::new());
-        for key in streams {
-            let entry = saved.record.accounts.get(&key.account);
-            if !is_everything {
-                words.extend(include(&format!(
-                    "{}/{}",
-                    entry.map_or(&key.account, |one| &one.name),
-                    key.name
-                )));
-            }
-            // The restore of a copy reads its upstream.
-            let imports = entry.into_iter().flat_map(|one| &one.imports);
-            let exporters = imports.filter_map(|one| saved.record.accounts.get(&one.account));
-            logins.extend((entry.into_iter().chain(exporters)).filter_map(|one| one.login.clone()));
+    /// The machine that made the backup can have had other logins than the given ones.
+    pub(super) fn restore_everything(self, saved: &SavedSystem) -> Invocation {
+        let mut logins = self.options.logins.sources();
+        if logins.is_empty() {
+            let accounts = saved.record.accounts.values();
+            logins.extend(accounts.filter_map(|account| account.login.clone()));
         }
-        if !is_everything {
-            words.extend(REPLACE.map(str::to_owned));
-        }
-        if streams.iter().any(|key| self.has_copy(key)) {
-            words.extend(ALLOW_HARMED_COPIES.map(str::to_owned));
-        }
-        // The machine that made the backup can have had other logins.
-        let given = self.options.logins.sources();
-        let logins = if given.is_empty() { logins } else { given };
-        words.extend(logins.iter().flat_map(login_words));
-        self.restore_system(saved, at, words)
+        self.restore_system(
+            saved,
+            "last-good",
+            logins.iter().flat_map(login_words).collect(),
+        )
     }
 }

@@ -77,21 +77,15 @@ impl Situation {
         deadline: Instant,
     ) {
         let Some(backups) = &options.backups else {
-            let forks = self.compare_copies(logins, None, deadline).await;
+            let forks = self.compare_copies(logins, options, deadline).await;
             return self.add_forks(forks, None);
         };
         let (mut unread, mut late) = (Vec::new(), Vec::new());
-        let (mut by_logins, forks, misfits) = tokio::join!(
+        let (mut by_logins, forks) = tokio::join!(
             self.compare_through_logins(logins, backups, deadline),
-            self.compare_copies(logins, Some(backups), deadline),
-            self.compare_saved_copies(logins, backups, options, deadline)
+            self.compare_copies(logins, options, deadline),
         );
-        self.misfits = misfits;
         self.add_forks(forks, Some(backups));
-        if !self.forks.is_empty() {
-            // These copies can need a restore too.
-            self.misfits = (self.compare_saved_copies(logins, backups, options, deadline)).await;
-        }
         let names = self.names.clone();
         for (id, name) in &names {
             let (mut facts, all) = (self.facts_of_account(id), NameFilter::default());

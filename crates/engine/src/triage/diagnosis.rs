@@ -12,7 +12,6 @@
 //! - Messages of a queue were removed with a consumer, or before a mirror or source had them.
 //! - It is a mirror or source that has skipped or repeated messages, lacks an import, or takes no waiting messages.
 //! - It is a mirror that counts more messages than its upstream.
-//! - It is a lost mirror or source whose upstream has lost messages and is `unknown` itself.
 //!
 //! A spare server must be in the stream's cluster, and have the stream's tags, a free `unique_tag`, and room both for
 //! the bytes and below `max_ha_assets`.
@@ -60,41 +59,9 @@ pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
         undecided,
         key,
     };
-    let mut findings =
-        Findings::from_iter(keys.iter().map(|key| (key.clone(), stream(key).judge())));
-    // A mirror that is taken back can have mirrors too.
-    loop {
-        let changed = Vec::from_iter(keys.iter().filter_map(|key| {
-            let own = stream(key).judge_mirror(&findings);
-            let own = own.or_else(|| stream(key).judge_forked_mirror(&findings));
-            Some((
-                key.clone(),
-                own.or_else(|| stream(key).judge_restored_copy(&findings))?,
-            ))
-        }));
-        if changed.is_empty() {
-            break;
-        }
-        findings.extend(changed);
-    }
-    // Each round passes a basis on to the next copy of a chain. Copies can form a circle.
-    for _ in 0..keys.len() {
-        let needs = keys
-            .iter()
-            .filter_map(|key| Some((key, Need::Restore(stream(key).inherited_basis(&findings)?))));
-        let changed: Vec<_> = needs
-            .filter(|(key, need)| findings[*key].need != *need)
-            .collect();
-        if changed.is_empty() {
-            break;
-        }
-        for (key, need) in changed {
-            findings
-                .entry(key.clone())
-                .and_modify(|finding| finding.need = need);
-        }
-    }
-    findings
+    keys.iter()
+        .map(|key| (key.clone(), stream(key).judge()))
+        .collect()
 }
 
 impl Stream<'_> {
@@ -109,7 +76,7 @@ impl Stream<'_> {
         if self.is_being_replaced() {
             return Finding::new(
                 Unknown,
-                "its replacement is running, or was killed, so it accepts no messages; wait for it, or repeat it with --if-exists replace --keep-newer. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
+                "its replacement is running, or was killed, so it accepts no messages; wait for it, or repair it. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
             );
         }
         let Some(seen) = situation.seen(key) else {

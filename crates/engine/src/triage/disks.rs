@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::commands::{REPLACE, include, is_directory};
+use super::commands::{include, is_directory};
 use super::draft::Draft;
 use super::result::{Action, Step};
 use super::steps;
@@ -90,7 +90,14 @@ impl<'a> Draft<'a> {
             self.steps.push(step);
             let backup = format!("{out}/{}", group.account);
             let restore = Invocation::new(
-                &[&["restore", "account", &backup][..], &REPLACE].concat(),
+                &[
+                    "restore",
+                    "account",
+                    &backup,
+                    "--if-exists",
+                    "replace",
+                    "--keep-newer",
+                ],
                 &[],
             );
             let step = self
@@ -103,23 +110,14 @@ impl<'a> Draft<'a> {
 
     pub(super) fn back_up_memory(&mut self, keys: &[StreamKey]) {
         let reason = ", which a restart empties. The next plan restores this backup.";
-        for (step, directory) in self.backups_of(keys, reason) {
-            self.push_saving(step, directory);
-        }
-    }
-
-    /// Returns the step and the directory for each account.
-    pub(super) fn backups_of(&self, keys: &[StreamKey], reason: &str) -> Vec<(Step, String)> {
-        let mut backups = Vec::new();
         for account in BTreeSet::from_iter(keys.iter().map(|key| &key.account)) {
             let keys: Vec<_> = keys.iter().filter(|key| key.account == *account).collect();
             let out = self.directory("saved", self.situation.account_name(account));
             let includes: Vec<_> = keys.iter().flat_map(|key| include(&key.name)).collect();
             let backup = Invocation::new(&["backup", "account", &out], &includes);
             let step = self.step_for(Action::BackUp, ["Back up", reason], &keys);
-            backups.push((self.in_account(step, account, backup), out));
+            self.push_saving(self.in_account(step, account, backup), out);
         }
-        backups
     }
 
     fn group<'k>(

@@ -17,7 +17,7 @@ const RECONNECTION_NS: i64 = 120_000_000_000;
 impl Stream<'_> {
     pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Finding> {
         self.find_reported_error(seen)
-            .or_else(|| self.find_absence(seen))
+            .or_else(|| self.find_absence())
             .or_else(|| {
                 let detail = self.find_oddity(seen).filter(|_| !self.is_dismissed())?;
                 if self.has_just_restarted(seen)
@@ -56,8 +56,7 @@ impl Stream<'_> {
         )
     }
 
-    /// A restore in place would cost the newer messages.
-    fn find_absence(self, seen: &SeenStream) -> Option<Finding> {
+    fn find_absence(self) -> Option<Finding> {
         let first = self.absences().next()?;
         let alike: Vec<_> = self
             .absences()
@@ -66,25 +65,22 @@ impl Stream<'_> {
         let backup = first.evidence.as_ref().map(|(backup, _)| backup);
         let read = format!("; read the backup {}", self.how_to_read(backup));
         let remedy = match first.kind {
-            AbsenceKind::PositionGone => "",
-            AbsenceKind::ConsumerGone => "; `lifeboat restore consumer` brings it back",
+            AbsenceKind::PositionGone | AbsenceKind::ConsumerGone => "",
             AbsenceKind::MessagesGone | AbsenceKind::StreamGone => &read,
         };
         let detail = format!(
-            "it differs from {}: {}{remedy}, or {}",
+            "it differs from {}: {}{remedy}; {}",
             backup.map_or_else(|| String::from("its backup"), |backup| self.place(backup)),
             list(&Vec::from_iter(alike.iter().copied().map(Absence::summary))),
             self.acceptance(Some(first))
         );
         let can_move =
             first.consumer.is_some() && !self.situation.lost_consumers(self.key).is_empty();
-        let can_republish = first.kind == AbsenceKind::MessagesGone
-            && backup.is_some()
-            && seen.info.mirror.is_none();
+        let lacks_messages = first.kind == AbsenceKind::MessagesGone && backup.is_some();
         let need = if can_move {
             Need::Positions
-        } else if can_republish {
-            Need::Republication
+        } else if lacks_messages {
+            Need::Choice
         } else if alike.iter().all(|absence| absence.is_irreversible()) {
             Need::Acceptance
         } else {

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
-
 use super::outage::{Basis, Need};
 use super::result::{Case, Condition};
 use super::situation::Situation;
@@ -19,12 +17,10 @@ pub(super) struct Finding {
     pub(super) detail: String,
     pub(super) missing: Vec<Condition>,
     pub(super) backup: Option<Backup>,
-    /// The upstreams and the placement in that backup.
-    pub(super) saved_config: Option<Map<String, Value>>,
     pub(super) need: Need,
     /// The servers to restart or to salvage for that need.
     pub(super) nodes: Vec<String>,
-    /// The backup that shows what it lacks. For a choice of history, that is the one to restore.
+    /// The backup that shows what it lacks.
     pub(super) evidence: Option<Backup>,
     /// The names with which `lifeboat accept` records it as intended.
     pub(super) acceptances: Vec<String>,
@@ -43,7 +39,6 @@ impl Finding {
             detail: detail.into(),
             missing: Vec::new(),
             backup: None,
-            saved_config: None,
             need: if case == Case::Unknown {
                 Need::Attention
             } else {
@@ -82,16 +77,6 @@ impl Finding {
         }
     }
 
-    /// Keeps the need of an earlier finding for a quorum, so that the plan still saves its last disk.
-    pub(super) fn keep_lost_quorum(&mut self, earlier: &Self) {
-        self.missing.extend(
-            earlier
-                .missing
-                .iter()
-                .filter(|condition| **condition == Condition::Quorum),
-        );
-    }
-
     pub(super) fn blocked(condition: Condition, detail: impl Into<String>) -> Self {
         Self {
             missing: vec![condition],
@@ -99,43 +84,9 @@ impl Finding {
         }
     }
 
-    /// Not set for a stream that only a point of an earlier release has.
-    pub(super) fn config<'a>(
-        &'a self,
-        situation: &'a Situation,
-        key: &StreamKey,
-    ) -> Option<&'a Map<String, Value>> {
-        (self.saved_config.as_ref()).or_else(|| situation.seen(key)?.config())
-    }
-
-    /// Returns the last sequence that its stream has after the plan, if that is known.
-    pub(super) fn end(&self, situation: &Situation, key: &StreamKey) -> Option<u64> {
-        let seen = situation.seen(key).map(|seen| &seen.info);
-        let Some(backup) = &self.backup else {
-            return seen
-                .filter(|_| self.case == Case::Healthy)
-                .map(|info| info.state.last_seq);
-        };
-        // The restore of a purged stream keeps its later sequences.
-        let purged = seen.filter(|info| {
-            info.state.first_seq > backup.last_sequence && !info.settings().is_copy()
-        });
-        Some(purged.map_or(backup.last_sequence, |info| info.state.last_seq))
-    }
-
-    /// Whether its stream has lost messages, and the user has to decide about its restore.
-    pub(super) fn has_open_loss(&self, situation: &Situation, key: &StreamKey) -> bool {
-        self.case == Case::Unknown && situation.has_certain_loss(key)
-    }
-
-    /// Whether its loss is certain, and the user has to choose the repair.
+    /// Whether its loss is certain, and the user has to say whether it was intended.
     pub(super) fn needs_choice(&self, situation: &Situation, key: &StreamKey) -> bool {
-        let choices = [
-            Need::ChoiceOfHistory,
-            Need::Republication,
-            Need::Positions,
-            Need::Acceptance,
-        ];
+        let choices = [Need::Choice, Need::Positions, Need::Acceptance];
         let mut absences = situation.absences.get(key).into_iter().flatten();
         self.case == Case::Unknown
             && choices.contains(&self.need)

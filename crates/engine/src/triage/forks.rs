@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::finding::list;
+use super::options::TriageOptions;
 use super::situation::{AccountLogins, Situation};
 use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
@@ -54,9 +55,10 @@ impl Situation {
     pub(super) async fn compare_copies(
         &self,
         logins: &AccountLogins,
-        backups: Option<&SystemBackups>,
+        options: &TriageOptions,
         deadline: Instant,
     ) -> Vec<Compared> {
+        let backups = options.backups.as_ref();
         let copies = self.observed.last.streams.keys();
         let links = copies.flat_map(|key| self.links().upstreams(key).map(move |link| (key, link)));
         let links =
@@ -67,7 +69,14 @@ impl Situation {
             let link = timeout_at(deadline, link).await;
             (copy, upstream, link.unwrap_or(Err(Unread::Late)))
         }));
-        let (links, now) = (links.await, Instant::now());
+        let (mut links, now) = (links.await, Instant::now());
+        if options.is_preliminary {
+            links.retain(|(_, _, link)| {
+                !link
+                    .as_ref()
+                    .is_ok_and(|link| link.comparison() == Comparison::Sampled)
+            });
+        }
         let end = now + deadline.saturating_duration_since(now) / SHARE_OF_TIME;
         for_each_account(
             links

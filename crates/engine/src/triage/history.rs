@@ -132,8 +132,8 @@ impl Stream<'_> {
     }
 
     fn judge_loss(self, seen: &SeenStream, loss: &Absence) -> Option<Finding> {
-        let choice = |need, backup: &Backup, detail| Finding {
-            need,
+        let choice = |backup: &Backup, detail| Finding {
+            need: Need::Choice,
             evidence: Some(backup.clone()),
             ..Finding::new(Unknown, detail)
         };
@@ -153,9 +153,7 @@ impl Stream<'_> {
                     newest.messages,
                 )
             };
-            return Some(
-                self.acceptable(choice(Need::ChoiceOfHistory, orphan, detail), Some(loss)),
-            );
+            return Some(self.acceptable(choice(orphan, detail), Some(loss)));
         }
         let (backup, dismiss) = (self.best_backup()?, self.acceptance(Some(loss)));
         let summary = self.describe_empty_server(seen) + &loss.summary();
@@ -169,13 +167,7 @@ impl Stream<'_> {
         let finding = if self.is_new_copy(seen) {
             Finding::new(Unknown, replaced)
         } else if Self::has_more_than(seen, backup) {
-            // Nothing can be published to a mirror.
-            let need = if Self::has_begun_after(seen, backup) || seen.info.mirror.is_some() {
-                Need::ChoiceOfHistory
-            } else {
-                Need::Republication
-            };
-            choice(need, backup, replaced)
+            choice(backup, replaced)
         } else {
             let mut finding =
                 self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"));
@@ -201,16 +193,6 @@ impl Stream<'_> {
     fn has_more_than(seen: &SeenStream, backup: &Backup) -> bool {
         seen.info.state.messages >= backup.messages.max(1)
             && (backup.messages == 0 || !seen.ends_before(backup.last_sequence, backup.taken_at))
-    }
-
-    /// Whether it has newer messages at the sequences of the backup. Only a restore then brings back the order and the consumers.
-    fn has_begun_after(seen: &SeenStream, backup: &Backup) -> bool {
-        let saved_ns = backup.taken_at.unix_timestamp_nanos();
-        seen.info.mirror.is_none()
-            && seen.replicas.values().all(|replica| {
-                replica.state.first_seq <= backup.last_sequence
-                    && replica.first_time_ns.map(i128::from) > Some(saved_ns)
-            })
     }
 
     /// Whether it was created after its backup, and has copied upstreams that need no restore. That is the remedy for a copy

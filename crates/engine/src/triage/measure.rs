@@ -18,8 +18,6 @@ pub(super) enum Measure {
     RepairAccounts,
     /// Push the JWTs that only a backup has, or has in a newer version.
     UpdateJwts,
-    /// The same, also where a restore of the whole system would push them.
-    PushJwts,
     StopClients(Vec<StreamKey>),
     Copy(String),
     /// Turn copies of disks into backups for the next triage, which restores what the repair has lost.
@@ -39,10 +37,8 @@ pub(super) enum Measure {
     Rebuild,
     Salvage(Vec<StreamKey>),
     RestoreSalvages,
-    Restore(Vec<StreamKey>),
-    RestoreOtherHistory(Vec<StreamKey>),
-    RepublishBackups(Vec<StreamKey>),
-    RestorePositions(Vec<StreamKey>),
+    /// Run the recovery, which repairs all damaged streams.
+    Repair(Vec<StreamKey>),
     /// Move the files of a stream out of the store of a stopped server.
     MoveReplica(String, StreamKey),
     FindBackups(Vec<StreamKey>),
@@ -59,9 +55,6 @@ pub(super) enum Measure {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Question {
     LostMessages,
-    OtherHistory,
-    SavedMessages,
-    LostPositions,
     RepeatedWork,
     DamagedReplica,
     NoBackup,

@@ -31,6 +31,10 @@ pub struct TriageOptions {
     pub triage_words: Vec<String>,
     /// The files with the keys of encrypted repositories, for the commands of the steps.
     pub identities: Vec<String>,
+    /// Whether a program reads the steps, so that their commands must not ask.
+    pub is_for_program: bool,
+    /// Whether copies are compared only where another history would begin. Such a triage can't show that a system is healthy.
+    pub is_preliminary: bool,
     /// What has no response in this time is unknown.
     pub within: Duration,
 }
@@ -68,6 +72,8 @@ impl Default for TriageOptions {
             backup_words: Vec::new(),
             triage_words: Vec::new(),
             identities: Vec::new(),
+            is_for_program: false,
+            is_preliminary: false,
             within: Duration::from_secs(12),
         }
     }

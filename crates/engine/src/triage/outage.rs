@@ -4,9 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::copies::StreamKey;
 
-/// The most questions of one kind in a plan.
-const MAX_QUESTIONS: usize = 4;
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ServerState {
     Working,
@@ -61,10 +58,8 @@ pub(super) enum Need {
     Salvage(Basis),
     /// It is gone, and no backup has it.
     Backup,
-    /// Its backups have two histories, and the stream has the later one.
-    ChoiceOfHistory,
-    /// It lacks messages of a backup, but has so many others that a restore would make its consumers repeat more than it brings back.
-    Republication,
+    /// It lacks messages of a backup, and has so many others that the loss can be intended.
+    Choice,
     /// Its consumers are gone, or behind their positions in a backup.
     Positions,
     /// Its consumers have repeated their work, which no step undoes.
@@ -88,8 +83,6 @@ pub(super) struct StreamState {
     pub(super) group: GroupState,
     /// Whether a responding server has the only replica of one of its consumers.
     pub(super) has_single_consumer: bool,
-    /// Whether it is a mirror or source, or the upstream of one. Such streams are restored together.
-    pub(super) is_linked: bool,
     /// Whether too few servers meet its placement.
     pub(super) lacks_servers: bool,
 }
@@ -135,32 +128,5 @@ impl Outage {
 
     pub(super) fn streams_needing(&self, needs: &[Need]) -> Vec<StreamKey> {
         self.streams_where(|stream| needs.contains(&stream.need))
-    }
-
-    /// Returns the streams with these needs one by one, apart from the linked ones and those that share the copies of disks. Too many for a screen stay together.
-    pub(super) fn group_for_questions(&self, needs: &[Need]) -> Vec<Vec<StreamKey>> {
-        let all = self.streams_needing(needs);
-        let (joint, others): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|key| {
-            let stream = &self.streams[key];
-            stream.is_linked || matches!(stream.need, Need::Salvage(_))
-        });
-        let mut groups = Vec::from_iter(others.into_iter().map(|key| vec![key]));
-        groups.extend((!joint.is_empty()).then_some(joint));
-        if groups.len() > MAX_QUESTIONS {
-            vec![all]
-        } else {
-            groups
-        }
-    }
-
-    /// Returns the same outage, in which only these streams need something.
-    pub(super) fn limited_to(&self, streams: &[StreamKey]) -> Self {
-        let mut outage = self.clone();
-        for (key, stream) in &mut outage.streams {
-            if streams.binary_search(key).is_err() {
-                stream.need = Need::Nothing;
-            }
-        }
-        outage
     }
 }

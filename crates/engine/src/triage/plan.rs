@@ -12,6 +12,14 @@ use super::outage::{Basis, GroupState, MetaState, Need, Outage, StreamState};
 use super::problem::Problem;
 use crate::copies::StreamKey;
 
+/// The needs that only the user can confirm.
+const SUSPICIONS: [Need; 4] = [
+    Need::Restore(Basis::Suspicion),
+    Need::Salvage(Basis::Suspicion),
+    Need::Choice,
+    Need::Positions,
+];
+
 pub(super) fn plan(outage: &Outage) -> Vec<Measure> {
     let mut plan = Plan::new(outage);
     match Problem::of(outage) {
@@ -38,7 +46,6 @@ struct Plan<'a> {
 impl Plan<'_> {
     fn bring_servers_back(&mut self) {
         let outage = self.outage;
-        self.stop_clients(Basis::Fact);
         // A slow server still has its memory, which restarted servers would outvote.
         self.for_servers(Measure::Check, &outage.servers_in(&[Slow]));
         let silent = outage.servers_in(&[Silent]);
@@ -71,7 +78,7 @@ impl Plan<'_> {
         self.add_servers();
         if !self.outage.has_server(&[Full]) {
             self.measures.push(Measure::UpdateJwts);
-            self.restore(Basis::Fact);
+            self.repair_certain_losses();
         }
     }
 
@@ -104,12 +111,11 @@ impl Plan<'_> {
     }
 
     fn repair_streams(&mut self) {
-        self.raise_account_limits();
-        self.stop_clients(Basis::Fact);
         self.salvage(Basis::Fact);
         self.add_servers();
         self.measures.push(Measure::UpdateJwts);
-        self.restore(Basis::Fact);
+        self.repair_certain_losses();
+        self.raise_account_limits();
         let full = self.outage.streams_needing(&[Need::Room]);
         self.for_streams(Measure::RaiseStreamLimits, full);
         self.ask_about_suspicions();
@@ -157,33 +163,25 @@ impl Plan<'_> {
     }
 
     fn ask_about_suspicions(&mut self) {
-        let losses = [
-            Need::Restore(Basis::Suspicion),
-            Need::Salvage(Basis::Suspicion),
-        ];
-        self.ask_each(Question::LostMessages, &losses, |remedy| {
-            remedy.stop_clients(Basis::Suspicion);
-            remedy.salvage(Basis::Suspicion);
-            remedy.restore(Basis::Suspicion);
-        });
-        self.ask_each(Question::OtherHistory, &[Need::ChoiceOfHistory], |remedy| {
-            let streams = remedy.outage.streams_needing(&[Need::ChoiceOfHistory]);
-            remedy.for_streams(Measure::StopClients, streams.clone());
-            remedy.for_streams(Measure::RestoreOtherHistory, streams);
-        });
-        self.offer(
-            Question::SavedMessages,
-            Need::Republication,
-            Measure::RepublishBackups,
-        );
-        self.offer(
-            Question::LostPositions,
-            Need::Positions,
-            Measure::RestorePositions,
-        );
-        self.ask_each(Question::RepeatedWork, &[Need::Acceptance], |_| {});
-        self.offer(Question::NoBackup, Need::Backup, Measure::FindBackups);
-        self.offer(Question::Oddity, Need::Attention, Measure::FollowLines);
+        let suspects = self.outage.streams_needing(&SUSPICIONS);
+        if !suspects.is_empty() {
+            self.decide(Question::LostMessages, suspects, |remedy| {
+                remedy.salvage(Basis::Suspicion);
+                remedy.restore_salvages(Basis::Suspicion);
+                remedy.for_streams(Measure::Repair, remedy.find_repairable());
+            });
+        }
+        self.offer(Question::RepeatedWork, Need::Acceptance, None);
+        self.offer(Question::NoBackup, Need::Backup, Some(Measure::FindBackups));
+        // Most oddities are copies of damaged streams, which the repair of those ends.
+        let salvages = [Basis::Fact, Basis::Suspicion].map(Need::Salvage);
+        if self.find_repairable().is_empty() && self.outage.streams_needing(&salvages).is_empty() {
+            self.offer(
+                Question::Oddity,
+                Need::Attention,
+                Some(Measure::FollowLines),
+            );
+        }
     }
 }
 
@@ -198,7 +196,6 @@ impl<'a> Plan<'a> {
 
     fn secure_survivors(&mut self) {
         let outage = self.outage;
-        self.stop_clients(Basis::Fact);
         self.for_servers(Measure::Fence, &outage.servers_in(&[Lost]));
         if outage.meta == MetaState::NoQuorum {
             self.for_servers(Measure::Copy, &outage.servers_in(&[Working, Full]));
@@ -242,13 +239,6 @@ impl<'a> Plan<'a> {
         self.for_streams(Measure::WarnOfMemory, unsavable);
     }
 
-    fn stop_clients(&mut self, basis: Basis) {
-        let streams = self
-            .outage
-            .streams_needing(&[Need::Restore(basis), Need::Salvage(basis)]);
-        self.for_streams(Measure::StopClients, streams);
-    }
-
     fn salvage(&mut self, basis: Basis) {
         self.for_servers(Measure::Copy, &self.nodes_for(Need::Salvage(basis)));
         self.for_streams(
@@ -257,7 +247,7 @@ impl<'a> Plan<'a> {
         );
     }
 
-    fn restore(&mut self, basis: Basis) {
+    fn restore_salvages(&mut self, basis: Basis) {
         if !self
             .outage
             .streams_needing(&[Need::Salvage(basis)])
@@ -265,10 +255,25 @@ impl<'a> Plan<'a> {
         {
             self.measures.push(Measure::RestoreSalvages);
         }
-        let mut streams = self.outage.streams_needing(&[Need::Restore(basis)]);
-        // One account without room would make the restore refuse all accounts.
+    }
+
+    /// A repair takes all damaged streams, so it waits for the decision about the suspected ones.
+    fn repair_certain_losses(&mut self) {
+        self.restore_salvages(Basis::Fact);
+        if self.outage.streams_needing(&SUSPICIONS).is_empty() {
+            self.for_streams(Measure::Repair, self.find_repairable());
+        }
+    }
+
+    fn find_repairable(&self) -> Vec<StreamKey> {
+        let mut streams = self.outage.streams_where(|stream| {
+            matches!(
+                stream.need,
+                Need::Restore(_) | Need::Choice | Need::Positions
+            )
+        });
         streams.retain(|key| !self.outage.full_accounts.contains(&key.account));
-        self.for_streams(Measure::Restore, streams);
+        streams
     }
 
     fn raise_account_limits(&mut self) {
@@ -298,25 +303,21 @@ impl<'a> Plan<'a> {
         nodes.into_iter().cloned().collect()
     }
 
-    /// Asks a question for each stream with these needs. Its remedy sees an outage in which the other streams need nothing.
-    fn ask_each(&mut self, question: Question, needs: &[Need], add_remedy: impl Fn(&mut Plan<'_>)) {
-        for streams in self.outage.group_for_questions(needs) {
-            let outage = self.outage.limited_to(&streams);
-            let mut remedy = Plan::new(&outage);
-            add_remedy(&mut remedy);
-            self.measures.push(Measure::Decide {
-                question,
-                streams,
-                remedy: remedy.measures,
+    /// Asks a question about all streams with a need. Its remedy is at most one measure.
+    fn offer(
+        &mut self,
+        question: Question,
+        need: Need,
+        measure: Option<fn(Vec<StreamKey>) -> Measure>,
+    ) {
+        let streams = self.outage.streams_needing(&[need]);
+        if !streams.is_empty() {
+            self.decide(question, streams.clone(), |remedy| {
+                remedy
+                    .measures
+                    .extend(measure.map(|measure| measure(streams)));
             });
         }
-    }
-
-    /// Asks a question whose remedy is a single measure.
-    fn offer(&mut self, question: Question, need: Need, measure: fn(Vec<StreamKey>) -> Measure) {
-        self.ask_each(question, &[need], |remedy| {
-            remedy.for_streams(measure, remedy.outage.streams_needing(&[need]));
-        });
     }
 
     fn decide(

@@ -1,17 +1,18 @@
 //! Says what a recovery can do for each stream, and which backups it needs for that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::commands::Commands;
+use super::commands::{Commands, is_directory, pin};
 use super::evidence::{BackupPlace, Evidence, LostPosition, Remedy};
 use super::finding::Finding;
 use super::links::resolve_saved;
 use super::outage::Need;
-use super::result::{Case, StreamTriage, Triage};
+use super::result::Case;
 use super::stream::Stream;
 use crate::audit::{Absence, Backup, BackupContent};
 use crate::backup::{Baseline, MESSAGE_ARCHIVES_SINCE, has_marker, restore_subjects};
 use crate::copies::{StreamKey, UpstreamName};
+use crate::jetstream::absolute;
 
 impl<'a> Commands<'a> {
     pub(super) fn evidence_of(self, key: &'a StreamKey, finding: &'a Finding) -> Evidence {
@@ -29,7 +30,7 @@ impl<'a> Commands<'a> {
             remedy,
             backups: backups
                 .into_iter()
-                .map(|backup| self.usual_place_of(key, backup))
+                .map(|backup| self.place_of(key, backup))
                 .collect(),
             upstreams,
             leaves_memory: self.leaves_memory(key),
@@ -39,7 +40,7 @@ impl<'a> Commands<'a> {
     }
 
     /// Whether a running stream is in memory, and its servers can't restore it there. A restore changes its storage only if asked to.
-    pub(super) fn leaves_memory(self, key: &StreamKey) -> bool {
+    fn leaves_memory(self, key: &StreamKey) -> bool {
         let seen = self.situation.seen(key);
         seen.is_some_and(|seen| seen.info.settings().is_in_memory())
             && !self
@@ -58,8 +59,23 @@ impl<'a> Commands<'a> {
         }
     }
 
-    fn usual_place_of(self, key: &StreamKey, backup: &Backup) -> BackupPlace {
-        self.place_of(key, backup, self.moment_of(key, backup))
+    fn place_of(self, key: &StreamKey, backup: &Backup) -> BackupPlace {
+        let (path, taken_at) = (&backup.path, backup.taken_at_text());
+        if is_directory(path) {
+            return BackupPlace {
+                taken_at,
+                ..BackupPlace::of_directory(absolute(path).into())
+            };
+        }
+        let backups = self.options.backups.as_ref();
+        let newest =
+            backups.and_then(|all| all.accounts.get(&key.account)?.newest_points.get(path));
+        let moment = self.options.moment_of(key, backup).unwrap_or("latest");
+        BackupPlace {
+            location: path.clone(),
+            at: Some(pin(moment, newest.copied())),
+            taken_at,
+        }
     }
 
     fn choose_remedy(
@@ -74,9 +90,12 @@ impl<'a> Commands<'a> {
             return Remedy::Continuation;
         }
         match finding.need {
+            // Its repair waits until a step has made room.
+            Need::Restore(_) if self.situation.full_accounts().contains(&stream.key.account) => {
+                Remedy::None
+            }
             Need::Restore(_)
-            | Need::ChoiceOfHistory
-            | Need::Republication
+            | Need::Choice
             | Need::Positions
             | Need::Acceptance
             | Need::Attention
@@ -101,8 +120,7 @@ impl<'a> Commands<'a> {
             | Need::Restore(_)
             | Need::Salvage(_)
             | Need::Backup
-            | Need::ChoiceOfHistory
-            | Need::Republication
+            | Need::Choice
             | Need::NewReplica
             | Need::Room
             | Need::Attention => Remedy::None,
@@ -122,7 +140,7 @@ impl<'a> Commands<'a> {
         let consumers = self.situation.lost_consumers(key).into_iter();
         let positions = consumers.map(|consumer| LostPosition {
             consumer: consumer.name.to_owned(),
-            backup: self.usual_place_of(key, consumer.backup),
+            backup: self.place_of(key, consumer.backup),
             next_sequence: consumer.ack_floor.map(|floor| floor.saturating_add(1)),
         });
         positions.collect()
@@ -173,23 +191,5 @@ impl<'a> Stream<'a> {
             Some((name.header_key(), situation.label(&upstream)))
         });
         upstreams.collect()
-    }
-}
-
-impl Triage {
-    /// Whether a damaged stream has a mirror or source, or is one.
-    pub fn has_repair_of_copies(&self) -> bool {
-        let is_damaged = |stream: &&StreamTriage| {
-            matches!(stream.evidence.remedy, Remedy::Backups | Remedy::Mirror)
-        };
-        let upstreams = self
-            .streams
-            .iter()
-            .flat_map(|stream| stream.evidence.upstreams.values());
-        let upstreams: BTreeSet<_> = upstreams.collect();
-        let mut damaged = self.streams.iter().filter(is_damaged);
-        damaged.any(|stream| {
-            !stream.evidence.upstreams.is_empty() || upstreams.contains(&stream.label())
-        })
     }
 }

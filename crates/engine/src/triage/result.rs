@@ -117,8 +117,6 @@ pub enum Action {
     RestartNode,
     /// Restore streams.
     Restore,
-    /// Publish the messages of a backup that a stream lacks.
-    Republish,
     /// Repeat the triage.
     TriageAgain,
     /// Look at the evidence, and follow one of the answers.
@@ -131,8 +129,6 @@ pub enum Action {
     StartNode,
     /// Start an empty server under the name of a lost one.
     ReplaceNode,
-    /// Bring a consumer back to its position in a backup.
-    MoveConsumer,
     /// Record that a loss was intended.
     Accept,
     /// Flush the disks of the servers after a restore.
@@ -222,7 +218,7 @@ pub struct StreamTriage {
     pub missing: Vec<Condition>,
     /// The backup to restore.
     pub backup: Option<BackupChoice>,
-    /// Whether its loss is certain, and only its repair is unknown.
+    /// Whether its loss is certain, and only the user knows whether it was intended.
     #[serde(skip)]
     pub needs_choice: bool,
     #[serde(skip)]
@@ -307,20 +303,13 @@ pub enum AnswerKind {
 impl Step {
     pub(super) fn new(action: Action, text: impl Into<String>) -> Self {
         use Action::{
-            MoveConsumer, MoveReplica, RebuildCluster, RemoveNode, ReplaceNode, RescueMetaGroup,
-            Restore,
+            MoveReplica, RebuildCluster, RemoveNode, ReplaceNode, RescueMetaGroup, Restore,
         };
         Self {
             action,
             destructive: matches!(
                 action,
-                RescueMetaGroup
-                    | RemoveNode
-                    | ReplaceNode
-                    | RebuildCluster
-                    | Restore
-                    | MoveConsumer
-                    | MoveReplica
+                RescueMetaGroup | RemoveNode | ReplaceNode | RebuildCluster | Restore | MoveReplica
             ),
             text: text.into(),
             command: None,

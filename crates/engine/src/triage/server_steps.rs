@@ -36,49 +36,27 @@ pub(super) fn find_server_steps(
 }
 
 fn for_servers(measures: &[Measure]) -> Vec<Measure> {
-    let kept = measures.iter().enumerate().filter_map(|(index, measure)| {
-        if let Measure::Decide {
+    let kept = measures.iter().filter_map(|measure| {
+        let Measure::Decide {
             question,
             streams,
             remedy,
         } = measure
-        {
-            let remedy = for_servers(remedy);
-            let needs_disks = remedy
-                .iter()
-                .any(|measure| matches!(measure, Measure::Salvage(_)));
-            return (question.is_about_servers() || needs_disks).then(|| Measure::Decide {
-                question: *question,
-                streams: streams.clone(),
-                remedy,
-            });
-        }
-        // A repair keeps what clients write. But a restart empties a stream in memory after its backup.
-        let precedes_backup = matches!(measures.get(index + 1), Some(Measure::BackUp(_)));
-        if *measure == Measure::UpdateJwts {
-            Some(Measure::PushJwts)
-        } else if measure.repairs_streams()
-            || (matches!(measure, Measure::StopClients(_)) && !precedes_backup)
-        {
-            None
-        } else {
-            Some(measure.clone())
-        }
+        else {
+            let is_for_streams = matches!(measure, Measure::RestoreSalvages | Measure::Repair(_));
+            return (!is_for_streams).then(|| measure.clone());
+        };
+        let remedy = for_servers(remedy);
+        let needs_disks = remedy
+            .iter()
+            .any(|measure| matches!(measure, Measure::Salvage(_)));
+        (question.is_about_servers() || needs_disks).then(|| Measure::Decide {
+            question: *question,
+            streams: streams.clone(),
+            remedy,
+        })
     });
     kept.collect()
-}
-
-impl Measure {
-    fn repairs_streams(&self) -> bool {
-        matches!(
-            self,
-            Self::RestoreSalvages
-                | Self::Restore(_)
-                | Self::RestoreOtherHistory(_)
-                | Self::RepublishBackups(_)
-                | Self::RestorePositions(_)
-        )
-    }
 }
 
 impl Question {

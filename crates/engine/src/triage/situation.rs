@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use semver::Version;
 
 use serde_json::Value;
-use time::OffsetDateTime;
 
 use super::result::NodeState;
 use crate::audit::{Absence, Backup, Difference, Obstacle, Unchecked, compare_replicas};
@@ -41,14 +40,6 @@ impl OpenChecks {
     pub(super) fn check_unanswered(&mut self, what: impl Into<String>) {
         self.0.push(Unchecked::unanswered(what));
     }
-}
-
-/// The backup of a copy that has another history than an upstream, or than a backup of that. Their times name the backups.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct UnfitBackup {
-    pub(super) copy: (StreamKey, OffsetDateTime),
-    pub(super) upstream: (StreamKey, Option<OffsetDateTime>),
 }
 
 /// A consumer that is gone, or has started again.
@@ -125,7 +116,6 @@ pub(super) struct Situation {
     pub(super) absences: BTreeMap<StreamKey, Vec<Absence>>,
     /// The copies that differ from an upstream, each with that.
     pub(super) forks: BTreeMap<StreamKey, (StreamKey, Fork)>,
-    pub(super) misfits: BTreeSet<UnfitBackup>,
     /// The mirrors that count more messages than they have, with that number.
     pub(super) surpluses: BTreeMap<StreamKey, u64>,
     /// The streams of which only a sample was compared after a restart.
@@ -233,6 +223,15 @@ impl Situation {
         self.obstacles
             .iter()
             .find(|obstacle| obstacle.node().is_some_and(|name| name == node))
+    }
+
+    /// Returns the ids of the accounts that have reached a storage limit.
+    pub(super) fn full_accounts(&self) -> Vec<String> {
+        let of_accounts = self
+            .obstacles
+            .iter()
+            .filter(|obstacle| obstacle.node().is_none());
+        of_accounts.filter_map(Obstacle::account).cloned().collect()
     }
 
     /// Whether all responding servers of a stream have started since its creation.

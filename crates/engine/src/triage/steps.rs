@@ -12,10 +12,7 @@ const SOME_STORE: &str = "STORE_DIR";
 /// Empty servers that start within seconds of each other can elect each other.
 const REPLACEMENT_PAUSE_SECONDS: u64 = 15;
 
-pub(super) const STOP_CLIENTS: [&str; 2] = [
-    "Stop the publishers and consumers of",
-    ". Also stop the backups, and anything that deletes old ones.",
-];
+pub(super) const STOP_CLIENTS: [&str; 2] = ["Stop the publishers and consumers of", "."];
 pub(super) const SAVE_MEMORY: [&str; 2] = [
     "The next steps can empty",
     ", which only memory has. If `lifeboat backup stream` fails, read the messages with a consumer or with direct gets.",

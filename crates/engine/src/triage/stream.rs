@@ -1,12 +1,8 @@
 //! A stream that is being judged, and its backups.
 //!
-//! The backups of all directories and repositories count, in the order of their times. The newest is restored, unless:
-//!
-//! - It was taken after the stream had returned empty. If ORDERS was wiped on Tuesday morning, Monday night's backup is
-//!   chosen. In a repository, that is the point before the last incident.
-//! - It has a mirror that would be ahead. If ORDERS is restored up to sequence 400, a backup of its mirror at 500 is
-//!   passed over.
-//! - It has a mirror or source that is known to have another history than the upstream.
+//! The backups of all directories and repositories count, in the order of their times. The newest is restored, unless it was taken
+//! after the stream had returned empty. If ORDERS was wiped on Tuesday morning, Monday night's backup is chosen. In a repository, that
+//! is the point before the last incident.
 
 use std::collections::BTreeSet;
 
@@ -18,11 +14,10 @@ use super::finding::Finding;
 use super::options::TriageOptions;
 use super::outage::{Basis, Need};
 use super::result::Case::{NeedsRestore, Unknown};
-use super::situation::{Situation, UnfitBackup};
+use super::situation::Situation;
 use crate::audit::{Absence, AccountBackups, Backup, acceptance_of, is_dismissed, span_text};
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
-use crate::links::{Link, Verdict};
 use crate::survey::Placement;
 use lifeboat_archive::internal::model::count;
 
@@ -77,36 +72,6 @@ impl<'a> Stream<'a> {
     pub(super) fn best_backup(self) -> Option<&'a Backup> {
         let (newest, orphan) = self.newest_and_orphan()?;
         Some(orphan.filter(|_| newest.messages == 0).unwrap_or(newest))
-    }
-
-    /// Whether a backup of this copy is not known to have another history than an upstream has after the plan.
-    pub(super) fn can_fit(self, backup: &Backup, (key, upstream): (&StreamKey, &Finding)) -> bool {
-        !self.situation.misfits.contains(&UnfitBackup {
-            copy: (self.key.clone(), backup.taken_at),
-            upstream: (
-                key.clone(),
-                upstream.backup.as_ref().map(|one| one.taken_at),
-            ),
-        })
-    }
-
-    /// Returns the newest backup of this mirror that can fit an upstream which ends at this sequence.
-    pub(super) fn backup_up_to(
-        self,
-        end: u64,
-        upstream: (&StreamKey, &Finding),
-    ) -> Option<&'a Backup> {
-        let earlier = self
-            .backups()?
-            .contents
-            .get(&self.key.name)?
-            .earlier
-            .iter()
-            .map(|one| &one.0);
-        self.best_backup().into_iter().chain(earlier).find(|one| {
-            Link::between(one.last_sequence, end).judge() == Verdict::Follows
-                && self.can_fit(one, upstream)
-        })
     }
 
     pub(super) fn baseline_of(self, backup: &Backup) -> Option<&'a Baseline> {
@@ -201,7 +166,6 @@ impl<'a> Stream<'a> {
             need: Need::Restore(basis),
             evidence: Some(backup.clone()),
             backup: Some(backup.clone()),
-            saved_config: saved.clone(),
             ..Finding::new(NeedsRestore, detail)
         };
         let call = self.situation.call();

@@ -26,7 +26,7 @@ pub(super) fn word(commands: Commands<'_>, findings: &Findings, measures: &[Meas
 }
 
 fn needs_key(step: &Step) -> bool {
-    let option = format!(" --identity {SOME_KEY} ");
+    let option = format!(" --identity {SOME_KEY}");
     step.command
         .as_ref()
         .is_some_and(|command| command.contains(&option))
@@ -60,8 +60,7 @@ impl Draft<'_> {
                 self.advise(Action::MakeRoom, steps::RAISE_LIMITS, keys)
             }
             Measure::RepairAccounts => self.repair_accounts(),
-            Measure::UpdateJwts if self.restores_everything() => self.push_newer_jwts(),
-            Measure::UpdateJwts | Measure::PushJwts => self.update_jwts(),
+            Measure::UpdateJwts => self.update_jwts(),
             Measure::StopClients(keys) => {
                 self.advise(Action::StopClients, steps::STOP_CLIENTS, keys)
             }
@@ -77,14 +76,11 @@ impl Draft<'_> {
             Measure::Rebuild => self.steps.push(steps::rebuild()),
             Measure::Salvage(keys) => self.salvage_for_restore(keys),
             Measure::RestoreSalvages => self.steps.append(&mut self.restores_of_salvages),
-            Measure::Restore(keys) => self.restore_backups(keys),
-            Measure::RestoreOtherHistory(keys) => self.restore_other_histories(keys),
-            Measure::RepublishBackups(keys) => self.republish_backups(keys),
-            Measure::RestorePositions(keys) => self.restore_consumers(keys),
+            Measure::Repair(keys) => self.repair_streams(keys),
             Measure::FindBackups(keys) => self.advise(Action::Inspect, steps::FIND_BACKUPS, keys),
             Measure::MoveReplica(node, key) => self.move_replica(node, key),
             Measure::FindStreams => self.find_streams(),
-            Measure::FollowLines(keys) => self.advise(Action::Inspect, steps::FOLLOW_LINES, keys),
+            Measure::FollowLines(keys) => self.follow_lines(keys),
             Measure::Decide {
                 question,
                 streams,
@@ -181,31 +177,10 @@ impl QuestionWords {
         match question {
             Question::LostMessages => repair(
                 [
-                    "Decide whether you need the messages that are missing from",
+                    "Decide whether you need the messages or consumers that are missing from",
                     AFTER_RESTORE,
                 ],
                 "To get them back",
-            ),
-            Question::OtherHistory => repair(
-                [
-                    "Decide whether you need the earlier messages of",
-                    AFTER_RESTORE,
-                ],
-                "To put them before the current ones",
-            ),
-            Question::SavedMessages => repair(
-                [
-                    "Decide whether you need the messages that only the backup has of",
-                    AFTER_RESTORE,
-                ],
-                "To add them to the current ones",
-            ),
-            Question::LostPositions => repair(
-                [
-                    "Decide whether the consumers of",
-                    " should return to their positions in the backup.",
-                ],
-                "To bring them back",
             ),
             Question::RepeatedWork => repair(
                 [

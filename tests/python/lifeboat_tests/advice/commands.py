@@ -42,8 +42,7 @@ async def follow(servers: Servers, options: str, action: str, **variables: str) 
         if "nats request" in command:
             expect_accepted(result)
 
-    for printed in await until(plan):
-        command = printed.replace("ACCOUNT_CONTEXT", "east")
+    for command in await until(plan):
         await until(paste)
 
 
@@ -81,7 +80,7 @@ async def consumer_is_moved_in_its_own_domain(path: Path, version: str) -> None:
         await servers.expect(0, f"backup system b {servers.logins()}")
         await east.api("CONSUMER.DELETE.ORDERS.worker")
         await add_worker(east, "ORDERS")
-        await follow(servers, "--sys-context sys --backups b", "move-consumer")
+        await follow(servers, "--sys-context sys --backups b", "restore")
         assert await consume(west, "ORDERS", 5) == foreign
         assert await consume(east, "ORDERS", 2) == own[3:]
 
@@ -91,7 +90,7 @@ async def variables_lead_no_restore_to_another_account(
 ) -> None:
     async with Servers(path, accounts=("shop", "billing"), version=version) as servers:
         saved = await fill(servers, has_copies=False)
-        await servers.expect(0, f"backup account b {SHOP}")
+        await servers.expect(0, f"backup system b {servers.logins()}")
         await (await servers.login("shop")).api("STREAM.DELETE.ORDERS")
         variables = {"NATS_USER": "billing", "NATS_PASSWORD": "secret-billing"}
         await follow(servers, f"{servers.logins()} --backups b", "restore", **variables)

@@ -88,7 +88,7 @@ async def silent_node_is_removed_only_when_declared_lost(path: Path) -> None:
         result = await until(probe)
         assert result["streams"][1]["missing"] == ["node-removal", "spare-node"]
         steps = {step["action"]: step for step in result["steps"]}
-        order = "stop-clients fence-node remove-node add-node restore sync-disks"
+        order = "fence-node remove-node add-node restore sync-disks"
         actions = [step["action"] for step in result["steps"]]
         assert actions == [*order.split(), "triage-again"]
         assert steps["add-node"]["tags"] == ["n3"]
@@ -108,10 +108,10 @@ async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> N
         await shop.create(name)
         await billing.create("SALES", mirror=upstream("billing", "shop", name))
         await billing.wait_for("SALES", await shop.publish(name, 20))
-        before = await read_all(servers)
         (await servers.run(f"lifeboat backup system b/1 {servers.logins()}")).expect(0)
         (await servers.run(f"{TRIAGE} --backups b")).expect(0)
         await billing.wait_for("SALES", await shop.publish(name, 5))
+        before = await read_all(servers)
         await shop.api(f"STREAM.DELETE.{name}")
         await shop.create(name)
         later = await servers.run(f"lifeboat backup system b/2 {servers.logins()}")
@@ -122,13 +122,8 @@ async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> N
         plan = await servers.run(f"lifeboat restore system b/1 {alone}")
         plan.expect(15, "its mirror billing/SALES is at sequence 25")
         result = (await servers.run(f"{TRIAGE} --backups b")).expect(10).json
-        assert set(cases_of(result).values()) == {"needs-restore"}, result
-        for step in result["steps"]:
-            ran = await servers.run(step["command"] or "true")
-            if "--keep-newer" in (step["command"] or ""):
-                ran.expect(12, "has 5 messages that its upstream lacks")
-            else:
-                ran.expect(0)
+        assert cases_of(result)["billing/SALES"] == "unknown", result
+        await follow_triage(servers, "--backups b")
         assert await read_all(servers) == before
         await billing.wait_for("SALES", await shop.publish(name, 2))
         again = await servers.run(f"{TRIAGE} --backups b")

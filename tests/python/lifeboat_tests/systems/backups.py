@@ -39,8 +39,10 @@ async def busy_system_returns_after_the_loss_of_every_disk(path: Path) -> None:
         assert len(list(path.glob("n1/jwt/*.jwt"))) == 1
         triage = "lifeboat triage --sys-context sys --backups b --json"
         steps = (await servers.run(triage)).expect(10).json["steps"]
-        (command,) = (step["command"] for step in steps if step["command"])
-        (await servers.run(command)).expect(0)
+        commands = [step["command"] for step in steps if step["command"]]
+        assert [command.split()[1] for command in commands] == ["restore", "triage"]
+        for command in commands:
+            (await servers.run(command)).expect(0)
         after = await read_all(servers)
         assert after.keys() == before.keys()
         for key, payloads in acknowledged.items():

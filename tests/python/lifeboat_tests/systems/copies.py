@@ -80,8 +80,7 @@ async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
             12, resume, *(f"billing/{name} is ahead" for name in COPIES)
         )
         cases = cases_of((await triage(servers)).json)
-        expected = "unknown" if RESETS_MIRRORS else "needs-restore"
-        assert cases["billing/MIRROR"] == expected, cases
+        assert cases["billing/MIRROR"] == "unknown", cases
         ahead = ["SOURCED"] if RESETS_MIRRORS else list(COPIES)
         await publish(servers, 15, ahead)
         shop, billing = await servers.login("shop"), await servers.login("billing")
@@ -160,19 +159,12 @@ async def upstreams_are_restored_before_their_copies(path: Path) -> None:
         await billing.wait_for("A", await shop.read("ORDERS"))
         await servers.expect(0, f"backup system b/1 {servers.logins()}")
         await publish(servers, 5, [*COPIES, "A"])
-        # These are newer, and need a command for each stream.
+        # These are newer, and lack the imports.
         for name in reversed(ACCOUNTS):
             await servers.expect(0, f"backup account b/{name} --context {name}")
         before = await read_all(servers)
         await servers.rebuild()
-        steps = (await triage(servers)).expect(10).json["steps"]
-        order = [one["streams"] for one in steps if one["action"] == "restore"]
-        names = ["shop/ORDERS", "billing/MIRROR", "billing/SOURCED", "billing/A"]
-        assert order == [[name] for name in names], steps
-        for step in steps:
-            is_foreign = step["streams"] in (["billing/MIRROR"], ["billing/SOURCED"])
-            assert ("Exit code 12" in step["text"]) == is_foreign, step
-            (await servers.run(step["command"] or "true")).expect(12 * is_foreign)
+        await follow_triage(servers, "--backups b --context shop --context billing")
         assert await read_all(servers) == before
         await publish(servers, 5, [*COPIES, "A"])
 

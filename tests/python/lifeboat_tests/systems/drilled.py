@@ -176,6 +176,8 @@ class Lab:
             self.backup = f"salvage{len(self.done)}"
             self.record(f"--backup {self.backup}", command)
         elif action == "restore":
+            if "--apply" in command:
+                command += " --allow gone-for-good"
             repeated = f"for n in 1 2 3 4; do {command} && exit; sleep 3; done; exit 1"
             self.record(f"--restores {self.backup}", repeated)
         else:
@@ -191,7 +193,12 @@ class Lab:
             if ran.code == 0:
                 return
             assert ran.code in (10, 11) and time.monotonic() < deadline, ran
-            for step in repair_steps(ran.json["steps"]):
+            steps = repair_steps(ran.json["steps"])
+            # A repair gives new sequences to what a wiped stream has taken, and the
+            # checkers of a drill accept only the acknowledged ones.
+            if any(step["action"] == "restore" for step in steps):
+                self.stop_clients()
+            for step in steps:
                 await self.carry_out(step)
 
 

@@ -8,11 +8,9 @@ import shutil
 import time
 from pathlib import Path
 
-from lifeboat_tests.systems.advice import cases_of
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.rollbacks import LOGINS
 from lifeboat_tests.systems.servers import Servers, upstream
 from lifeboat_tests.systems.stale import COPIES, delete_copies, start_with_copies
 
@@ -86,7 +84,7 @@ async def last_good_names_a_drained_queue_that_is_ahead(path: Path) -> None:
         await servers.expect(10, "restore test --repo r --at last-good", "the next 5")
 
 
-async def copies_that_have_outlived_their_upstream_stay_in_doubt(path: Path) -> None:
+async def saved_copies_give_back_what_their_upstream_has_lost(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
         shop = await servers.login("shop")
@@ -96,12 +94,15 @@ async def copies_that_have_outlived_their_upstream_stay_in_doubt(path: Path) -> 
         await shop.api("STREAM.DELETE.ORDERS")
         await save(servers)
         await servers.rebuild()
-        steps = (await servers.run(f"{LOGINS} --repo r")).expect(10).json["steps"]
-        inspected = [one["streams"] for one in steps if one["action"] == "inspect"]
-        assert ["billing/SOURCE", "shop/LOCAL"] in inspected, steps
-        await follow_triage(servers, "--repo r", (0, 12))
-        result = (await servers.run(f"{LOGINS} --repo r")).expect(11).json
-        assert cases_of(result)["billing/MIRROR"] == "unknown", result
+        await follow_triage(servers, "--repo r --context shop --context billing")
+        shop = await servers.login("shop")
+        restored = await shop.read("ORDERS")
+        assert restored[-5:] == payloads, restored
+        restored += await shop.publish("ORDERS", 1)
+        for account, name in COPIES:
+            client = await servers.login(account)
+            await client.wait_for(name, restored)
+            assert await client.read(name) == restored, name
 
 
 async def backups_of_two_histories_do_not_fit_together(path: Path) -> None:
@@ -232,9 +233,6 @@ async def mirror_is_not_restored_into_another_history(path: Path) -> None:
         await servers.expect(0, "restore account b/1/shop --context shop")
         shop, billing = await servers.login("shop"), await servers.login("billing")
         await shop.publish("ORDERS", 15)
-        result = await servers.run(f"{LOGINS} --repo r")
-        steps = result.expect(11, "has other messages than shop/ORDERS").json["steps"]
-        assert not any(one["action"] == "restore" for one in steps), steps
         await follow_triage(servers, "--backups b --context shop --context billing")
         await billing.wait_for("MIRROR", await shop.read("ORDERS"))
         assert await billing.read("MIRROR") == await shop.read("ORDERS")
@@ -298,9 +296,6 @@ async def copy_of_a_bucket_that_was_created_again_is_named(path: Path) -> None:
         for night, code in (("c", 0), ("a", 12)):
             restore = f"restore stream {night}/COPY --context shop --dry-run"
             await servers.expect(code, restore)
-            triage = f"lifeboat triage {servers.logins()} --json --backups {night}/COPY"
-            case = cases_of((await servers.run(triage)).json)["shop/COPY"]
-            assert case == ("unknown" if code else "needs-restore"), case
 
 
 async def resumed_backup_joins_no_two_histories(path: Path) -> None:

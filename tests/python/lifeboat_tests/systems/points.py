@@ -93,24 +93,21 @@ async def prune_keeps_what_a_purged_account_needs(path: Path) -> None:
 
 async def old_incidents_cost_no_later_messages(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
-        await fill(servers, has_copies=False)
+        payloads = (await fill(servers, has_copies=False))["shop", "ORDERS"]
         backup = f"lifeboat backup system --repo r {servers.logins()}"
         backup += " --allow incident --allow no-streams"
         (await servers.run(backup)).expect(0)
         await (await servers.login("shop")).api("STREAM.MSG.DELETE.ORDERS", {"seq": 5})
         for runs_on in (False, True, True, False):
             (await servers.run(backup)).expect(0)
-            await (await servers.login("shop")).publish("ORDERS", 10)
+            payloads += await (await servers.login("shop")).publish("ORDERS", 10)
             (await servers.run(backup)).expect(0)
-            before = await read_all(servers)
             await servers.rebuild()
             if runs_on:
                 (await servers.run(backup)).expect(0)
             await follow_triage(servers, "--repo r --context shop")
-            assert await read_all(servers) == before
-        triage = "lifeboat triage --sys-context sys --repo r"
-        (await servers.run(triage)).expect(11, "--at 1: it lacks at least 1 message")
-        (await servers.run(f"{triage} --accept shop/ORDERS")).expect(0)
+            assert await read_all(servers) == {("shop", "ORDERS"): payloads}
+        await servers.expect(0, f"triage --repo r {servers.logins()}")
 
 
 async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:

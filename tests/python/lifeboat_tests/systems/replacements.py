@@ -11,7 +11,6 @@ from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.queues import start_with_worker_and_copy, wait_empty, work
-from lifeboat_tests.systems.rollbacks import LOGINS
 from lifeboat_tests.systems.servers import Servers, upstream
 
 # The account and the name of each source, by its queue.
@@ -304,21 +303,23 @@ async def mirror_that_is_ahead_does_not_lengthen_its_queue(path: Path) -> None:
         assert cases_of(result.json)["shop/JOBS"] == "healthy", result
 
 
-async def mirror_is_not_restored_onto_a_new_queue(path: Path) -> None:
+async def restored_mirror_skips_no_job_of_a_new_queue(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await servers.start()
         shop = await servers.login("shop")
         await shop.create("JOBS", retention="workqueue")
         await shop.create("COPY", mirror={"name": "JOBS"})
-        await shop.wait_for("COPY", await shop.publish("JOBS", 10))
+        jobs = await shop.publish("JOBS", 10)
+        await shop.wait_for("COPY", jobs)
         await wait_empty(shop, "JOBS")
         await servers.expect(0, f"backup system b {servers.logins()}")
         for stream in ("COPY", "JOBS"):
             await shop.api(f"STREAM.DELETE.{stream}")
         await shop.create("JOBS", retention="workqueue")
-        await shop.publish("JOBS", 15)
-        result = (await servers.run(f"{LOGINS} --backups b")).expect(11)
-        assert cases_of(result.json)["shop/COPY"] == "unknown", result
+        jobs += await shop.publish("JOBS", 15)
+        await servers.expect(0, f"triage --apply --yes --backups b {servers.logins()}")
+        await shop.wait_for("COPY", jobs)
+        assert await shop.read("COPY") == jobs
 
 
 async def purge_behind_a_full_source_is_found(path: Path) -> None:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
-import shutil
 from pathlib import Path
 
 from lifeboat_tests.systems.advice import GAPS, TRIAGE, cases_of
@@ -13,7 +11,7 @@ from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json, limits
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.rollbacks import LOGINS, roll_back
-from lifeboat_tests.systems.servers import Result, Servers, upstream
+from lifeboat_tests.systems.servers import Servers, upstream
 
 COPIES = (("billing", "MIRROR"), ("billing", "SOURCE"), ("shop", "LOCAL"))
 SKIPS = "but that stream has other messages there now"
@@ -66,8 +64,8 @@ async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> No
         resume = f"restore system b/2 {servers.logins()} --resume"
         await servers.expect(15, resume, "can be ahead of its upstream")
         for backups in ("--backups b", "--repo r"):
-            result = (await servers.run(f"{LOGINS} {backups}")).expect(11).json
-            assert list(cases_of(result).values()) == ["unknown"] * 4, result
+            result = (await servers.run(f"{LOGINS} {backups}")).expect(10).json
+            assert cases_of(result)["shop/ORDERS"] == "unknown", result
             actions = {step["action"] for step in result["steps"]}
             assert actions == {"decide", "triage-again"}, result
         assert await (await servers.login("billing")).streams() == []
@@ -93,9 +91,7 @@ async def copies_in_repositories_are_restored_after_their_upstreams(path: Path) 
             await servers.expect(0, backup)
         await servers.rebuild()
         options = "--repo billing --repo shop --context shop --context billing"
-        steps = (await servers.run(f"{TRIAGE} {options}")).expect(10).json["steps"]
-        restores = [one["command"] for one in steps if one["action"] == "restore"]
-        assert len(restores) == 4 and " ORDERS " in restores[0], restores
+        # Backups of single accounts lack the imports, which name the upstreams.
         await follow_triage(servers, options, (0, 12))
         shop = await servers.login("shop")
         await shop.publish("ORDERS", 5)
@@ -241,49 +237,27 @@ async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None
         ]
         assert restored == ["shop/JOBS", "shop/LOG"], result
         actions = [step["action"] for step in result["steps"]]
-        assert actions[0] == "stop-clients" and "copy-store" in actions, actions
+        assert "copy-store" in actions, actions
         assert any(
-            "--include shop/JOBS" in (one["command"] or "") for one in result["steps"]
+            "--include JOBS" in (one["command"] or "") for one in result["steps"]
         ), result
 
 
-async def copies_are_not_restored_onto_a_new_upstream(path: Path) -> None:
-    async def expect_cases(backups: str, case: str) -> Result:
-        result = await servers.run(f"{LOGINS} {backups}")
-        for account, name in COPIES:
-            assert cases_of(result.json)[f"{account}/{name}"] == case, result
-        return result
-
+async def lost_copies_follow_a_new_upstream(path: Path) -> None:
+    """A source keeps its saved messages. A mirror has no sequences for them."""
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
-        shop = await servers.login("shop")
+        shop, billing = await servers.login("shop"), await servers.login("billing")
         await delete_copies(servers)
         saved = await shop.read("ORDERS")
-        await shop.publish("ORDERS", 5)
-        for backups in ("--backups b", "--repo r"):
-            steps = (await expect_cases(backups, "needs-restore")).json["steps"]
-            inspected = [one["streams"] for one in steps if one["action"] == "inspect"]
-            assert inspected == [["billing/SOURCE", "shop/LOCAL"]], steps
-
         await shop.api("STREAM.DELETE.ORDERS")
         await shop.create("ORDERS")
-        await shop.publish("ORDERS", 15)
-        for backups in ("--backups b", "--repo r"):
-            result = await expect_cases(f"{backups} --accept shop/ORDERS", "unknown")
-            result.expect(11, "has other messages than shop/ORDERS")
+        newer = await shop.publish("ORDERS", 15)
 
-        await servers.expect(0, f"backup system b/2 {servers.logins()}")
-        await servers.rebuild()
-        shutil.rmtree(path / "b/1/shop/ORDERS")
-        result = await expect_cases("--backups b", "unknown")
-        assert cases_of(result.json)["shop/ORDERS"] == "needs-restore", result
-
-        await follow_triage(servers, "--backups b --context shop")
-        source = {"name": "ORDERS", "filter_subject": "ORDERS.>", "opt_start_seq": 1}
-        restore = "restore stream b/1/shop/LOCAL --context shop"
-        await servers.expect(12, f"{restore} --dry-run")
-        await servers.expect(0, f"{restore} --set 'sources={json.dumps([source])}'")
-        shop = await servers.login("shop")
-        expected = saved + await shop.read("ORDERS")
-        await shop.wait_for("LOCAL", expected)
-        assert await shop.read("LOCAL") == expected
+        options = "--backups b --accept shop/ORDERS --context shop --context billing"
+        await follow_triage(servers, options)
+        newer += await shop.publish("ORDERS", 1)
+        for account, name in COPIES:
+            await (await servers.login(account)).wait_for(name, newer)
+        assert await shop.read("LOCAL") == await billing.read("SOURCE") == saved + newer
+        assert await billing.read("MIRROR") == await shop.read("ORDERS") == newer

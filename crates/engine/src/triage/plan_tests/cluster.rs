@@ -176,7 +176,6 @@ impl Cluster {
                 has_single_consumer: self.has_single_consumers
                     && stream.holders.contains(&stream.peers[0]),
                 lacks_servers: self.lacks_servers(stream),
-                is_linked: false,
             };
             (StreamKey::new("shop", &name.to_string()), state)
         });
@@ -231,33 +230,27 @@ impl Cluster {
                 Measure::Replace(node) => self.give_up(index(node), Fate::Empty),
                 Measure::AddServers => self.change_all(Fate::Removed, Fate::Working),
                 Measure::Restart(node) => self.restart(index(node)),
-                Measure::Restore(keys) => {
+                Measure::Repair(keys) => {
                     assert!(
                         self.fates.iter().all(|fate| *fate == Fate::Working),
                         "a restore fails: {self:?}"
                     );
-                    self.change(keys, Stream::restore);
-                }
-                Measure::RestorePositions(keys) => {
-                    self.change(keys, |stream| stream.has_position = true)
+                    self.change(keys, Stream::repair);
                 }
                 Measure::Decide { remedy, .. } => return self.follow(remedy),
                 Measure::CheckDisk(_)
                 | Measure::Fence(_)
                 | Measure::MakeRoom(_)
                 | Measure::StopClients(_)
-                | Measure::UpdateJwts
-                | Measure::PushJwts => {}
+                | Measure::UpdateJwts => {}
                 Measure::Stop(_)
                 | Measure::Rebuild
                 | Measure::Salvage(_)
                 | Measure::RestoreSalvages
-                | Measure::RestoreOtherHistory(_)
                 | Measure::RaiseAccountLimits
                 | Measure::RaiseStreamLimits(_)
                 | Measure::RepairAccounts
                 | Measure::FindBackups(_)
-                | Measure::RepublishBackups(_)
                 | Measure::MoveReplica(..)
                 | Measure::FindStreams
                 | Measure::FollowLines(_) => {

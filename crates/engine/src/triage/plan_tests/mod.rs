@@ -79,8 +79,7 @@ fn a_suspicion_leads_only_to_a_decision() {
     let suspicions = [
         Need::Restore(Basis::Suspicion),
         Need::Salvage(Basis::Suspicion),
-        Need::ChoiceOfHistory,
-        Need::Republication,
+        Need::Choice,
         Need::Positions,
         Need::Attention,
         Need::NewReplica,
@@ -101,22 +100,29 @@ fn a_suspicion_leads_only_to_a_decision() {
 }
 
 #[test]
-fn few_suspicions_get_a_decision_each_unless_their_streams_are_linked() {
+fn a_certain_loss_waits_for_the_decision_about_a_suspected_one() {
     let mut outage = Cluster::new(&[&[Fate::Working; 3]], true).outage();
-    let keys = Vec::from_iter(outage.streams.keys().take(3).cloned());
-    for (index, stream) in outage.streams.values_mut().take(3).enumerate() {
-        stream.need = Need::Restore(Basis::Suspicion);
-        stream.is_linked = index > 0;
+    let keys: Vec<_> = outage.streams.keys().take(2).cloned().collect();
+    for (stream, basis) in outage
+        .streams
+        .values_mut()
+        .zip([Basis::Fact, Basis::Suspicion])
+    {
+        stream.need = Need::Restore(basis);
     }
 
-    let restores = plan(&outage).into_iter().filter_map(|measure| {
-        let Measure::Decide { mut remedy, .. } = measure else {
-            return None;
-        };
-        remedy.pop()
-    });
-    let expected = [&keys[..1], &keys[1..]].map(|keys| Measure::Restore(keys.to_vec()));
-    assert_eq!(Vec::from_iter(restores), expected);
+    let measures = plan(&outage);
+    let [
+        Measure::UpdateJwts,
+        Measure::Decide {
+            streams, remedy, ..
+        },
+    ] = &measures[..]
+    else {
+        panic!("{measures:?}")
+    };
+    assert_eq!(streams[..], keys[1..]);
+    assert_eq!(remedy[..], [Measure::Repair(keys)]);
 }
 
 #[test]

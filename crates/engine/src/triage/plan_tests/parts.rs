@@ -58,8 +58,8 @@ impl Stream {
         }
     }
 
-    pub(super) fn restore(&mut self) {
-        self.content = self.saved;
+    pub(super) fn repair(&mut self) {
+        self.content = self.content.max(self.saved);
         self.holders.clone_from(&self.peers);
         self.has_position = true;
     }

@@ -91,6 +91,7 @@ pub fn next_stage(triage: &Triage, journal: &Journal, unchanged: Duration) -> St
         let work: Vec<_> = triage
             .streams
             .iter()
+            .filter(|stream| !awaits_salvage_of_upstream(triage, stream, journal))
             .filter_map(|stream| find_work(triage, stream, journal))
             .collect();
         if !work.is_empty() {
@@ -120,6 +121,18 @@ pub fn next_stage(triage: &Triage, journal: &Journal, unchanged: Duration) -> St
         (true, true) => Duration::ZERO,
     };
     remaining(patience).map_or(Stage::Undecided, Stage::Wait)
+}
+
+/// A copy would be fitted to the history that the salvage is going to replace. One that is out of service can't wait.
+fn awaits_salvage_of_upstream(triage: &Triage, copy: &StreamTriage, journal: &Journal) -> bool {
+    let needs_disks = |stream: &&StreamTriage| {
+        stream.case == Case::NeedsSalvage && stream.evidence.remedy == Remedy::None
+    };
+    let is_awaited = |label: &String| {
+        let mut unsalvaged = triage.streams.iter().filter(needs_disks);
+        !journal.salvages.contains_key(label) && unsalvaged.any(|stream| stream.label() == *label)
+    };
+    copy.evidence.remedy != Remedy::Continuation && copy.evidence.upstreams.values().any(is_awaited)
 }
 
 /// Each backup and each consumer gets one attempt.

@@ -155,3 +155,31 @@ impl Journal {
         self.replaced.insert(node);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_run_counts_only_the_replaced_streams_again() {
+        let mut journal = Journal::default();
+        for (label, saved) in [
+            ("shop/ACCEPTED", vec![]),
+            ("shop/REPLACED", vec![PathBuf::from("saved")]),
+        ] {
+            let record = StreamRecord {
+                state: RepairState::Ended,
+                saved,
+                ..StreamRecord::default()
+            };
+            journal.streams.insert(label.to_owned(), record);
+        }
+        journal.reopen();
+        let states: Vec<_> = journal
+            .streams
+            .values()
+            .map(|record| record.state)
+            .collect();
+        assert_eq!(states, [RepairState::Ended, RepairState::Restored]);
+    }
+}

@@ -111,7 +111,7 @@ impl Baseline {
             holdings.add_message(sequence, time_ns);
         }
         let start = files.start_sequence();
-        let mut baseline = Self {
+        Self {
             last_sequence: state.last_seq,
             first_saved: first.filter(|_| state.messages > 0),
             latest_time_ns: last.map_or(0, |(_, time_ns)| time_ns),
@@ -127,8 +127,6 @@ impl Baseline {
             }),
             limits: Some(rules.limits),
             ..Self::default()
-        };
-        baseline.add_source_positions(files);
-        baseline
+        }
     }
 }

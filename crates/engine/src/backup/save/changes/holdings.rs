@@ -59,9 +59,6 @@ pub(crate) struct Holdings {
     /// The fields of its configuration that say what it copies and which servers it needs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) topology: Option<Map<String, Value>>,
-    /// How far it has copied each of its sources, by the key of that in headers.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) copied: BTreeMap<String, u64>,
     /// The time of the first message, as the server has reported it. Only for a stream with `max_age`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) first_time_ns: Option<i64>,
@@ -111,7 +108,6 @@ impl Holdings {
                 .filter_map(|one| position_of(one.name, one.delivered, one.ack_floor))
                 .collect(),
             topology: Some(topology_of(config)),
-            copied: BTreeMap::new(),
             first_time_ns: limits
                 .age_ns
                 .and(state["first_ts"].as_str())

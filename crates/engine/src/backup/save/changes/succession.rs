@@ -138,7 +138,6 @@ impl Baseline {
         scan.defects.check()?;
         self.last_sequence = self.last_sequence.min(scan.indexed_sequence);
         self.holdings.add_scan(&scan);
-        self.add_source_positions(backup);
         self.live = scan.live;
         Ok(contradicting)
     }
