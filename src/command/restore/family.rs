@@ -17,6 +17,8 @@ pub(super) struct FamilyRestore {
     stream: String,
     /// Where the stream is saved. Its copies are saved beside it.
     saved_directory: PathBuf,
+    /// What the restore does to the copies, and what the repository says of the backup.
+    findings: Findings,
 }
 
 /// The result for the stream, with what has happened to its copies.
@@ -35,6 +37,7 @@ impl FamilyRestore {
     pub(super) async fn plan(
         request: RequestedRestore<'_>,
         alone: &RestorePlan,
+        mut findings: Findings,
     ) -> Result<Option<Self>, BackupError> {
         let options = request.options;
         let mut others = alone.findings.clone();
@@ -55,7 +58,12 @@ impl FamilyRestore {
             return Ok(None);
         }
         let beside_backup = || path_next_to(request.backup, request.stream);
+        findings.add_all(
+            topics::MERGE,
+            describe_family(&plan.forecasts, request.stream),
+        );
         Ok(Some(Self {
+            findings,
             plan,
             stream: request.stream.to_owned(),
             saved_directory: options.keep_old.clone().unwrap_or_else(beside_backup),
@@ -73,10 +81,7 @@ impl FamilyRestore {
             .iter()
             .filter(|warning| !known.contains(warning));
         plan.findings.add_all(topics::NOT_MERGED, lacks);
-        plan.findings.add_all(
-            topics::MERGE,
-            describe_family(&self.plan.forecasts, &self.stream),
-        );
+        plan.findings.extend(self.findings.clone());
         Some(plan)
     }
 
@@ -101,11 +106,7 @@ impl FamilyRestore {
             .unwrap_or(Err(BackupError::Interrupted));
         let mut restore = own.inspect_err(|_| self.warn_of_detached_sources())?;
 
-        let (mut findings, mut saved_copies) = (Findings::default(), Vec::new());
-        findings.add_all(
-            topics::MERGE,
-            describe_family(&self.plan.forecasts, &self.stream),
-        );
+        let (mut findings, mut saved_copies) = (self.findings.clone(), Vec::new());
         for (copy, result) in results {
             match result {
                 Ok(summary) => {

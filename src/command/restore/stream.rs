@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use futures_util::{FutureExt as _, TryFutureExt as _};
+use futures_util::FutureExt as _;
 use lifeboat_repository::internal::Purpose;
 
 use super::family::FamilyRestore;
@@ -40,45 +40,37 @@ struct Restoration {
     restore_options: RestoreOptions,
 }
 
+struct PlannedRestore {
+    backup: StreamBackup,
+    plan: RestorePlan,
+    /// Set if the stream is repaired together with its copies.
+    family: Option<FamilyRestore>,
+}
+
 pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let can_draw = start_output(&options.output);
     check_keep_newer(&options.restore)?;
     // Signals count from here on, before the restore changes anything.
     let stop = interruption().shared();
+    let restoration = open(&options, stop.clone()).await?;
     let Restoration {
         connection,
         source,
         restore_options,
-    } = open(&options, stop.clone()).await?;
-    let (began, repairs) = (Instant::now(), Repairs::begin(&source));
+    } = &restoration;
+    let (began, repairs) = (Instant::now(), Repairs::begin(source));
     let progress = TransferProgress::new(can_draw && !options.restore.dry_run);
     if !options.restore.dry_run {
         progress.phase("reading", None);
     }
-    let planned = tokio::select! {
-        planned = plan_restore(&connection, &source.path, &restore_options) => planned,
-        () = stop.clone() => Err(BackupError::Interrupted),
-    };
-    let (backup, mut plan) = planned.inspect_err(|error| {
-        progress.clear();
-        report_denial(&connection, error);
-    })?;
-    let findings_beside = source.findings_beside(&connection).await?;
-    plan.findings.extend(findings_beside.clone());
-    let request = RequestedRestore {
-        connection: &connection,
-        stream: &plan.stream,
-        backup: &source.path,
-        options: &restore_options,
-        work_directory: &work_directory(options.source.work_dir.as_deref()),
-    };
-    let family = unless(stop.clone(), FamilyRestore::plan(request, &plan).err_into()).await?;
-    if let Some(preview) = family.as_ref().and_then(FamilyRestore::preview) {
-        plan = preview;
-        plan.findings.extend(findings_beside.clone());
-    }
+    let planned = unless(stop.clone(), restoration.plan(&options, &progress)).await;
+    let PlannedRestore {
+        backup,
+        plan,
+        family,
+    } = planned.inspect_err(|_| progress.clear())?;
     let alternative = Alternative {
-        connection: &connection,
+        connection,
         argument: &options.directory,
         from: &options.source,
         directory: &source.path,
@@ -87,10 +79,10 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let alternative = is_repair.then_some(&alternative);
     if let Err(error) = plan.check() {
         progress.clear();
-        report_way_out(&connection, &plan, &error, alternative);
+        report_way_out(connection, &plan, &error, alternative);
     }
     if options.restore.dry_run {
-        return print_plan(&plan, &source, &restore_options.allowances, &options.output);
+        return print_plan(&plan, source, &restore_options.allowances, &options.output);
     }
     plan.check()?;
     let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
@@ -98,24 +90,23 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     let restore = async {
         let Some(family) = &family else {
             return restore_as_planned(
-                &connection,
+                connection,
                 &backup,
                 plan,
-                &restore_options,
+                restore_options,
                 &progress,
                 stop.clone(),
             )
             .await;
         };
-        let mut summary = family.execute(&progress, stop.clone().boxed()).await?;
-        summary.restore.findings.extend(findings_beside);
+        let summary = family.execute(&progress, stop.clone().boxed()).await?;
         saved_copies = summary.saved_copies;
         Ok(summary.restore)
     };
-    let summary = supervise_restore(&connection, restore_options.if_exists, restore).await;
+    let summary = supervise_restore(connection, restore_options.if_exists, restore).await;
     progress.clear();
     let mut summary = summary.inspect_err(|error| {
-        report_denial(&connection, error);
+        report_denial(connection, error);
         if let Some(alternative) = alternative {
             alternative.report_if_refused(error);
         }
@@ -126,12 +117,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
     if options.restore.ends_with_tally() {
         let gathered = family.as_ref().and_then(FamilyRestore::gathered_backup);
         let directory = gathered.unwrap_or(&source.path);
-        let counting = count(
-            repairs.in_account(&connection),
-            &summary,
-            &backup,
-            directory,
-        );
+        let counting = count(repairs.in_account(connection), &summary, &backup, directory);
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
     let directories = summary
@@ -141,7 +127,45 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         .collect();
     replaced.protect(directories).await?;
     let allowances = &restore_options.allowances;
-    print_summary(&summary, &rows, &source, allowances, &options.output)
+    print_summary(&summary, &rows, source, allowances, &options.output)
+}
+
+impl Restoration {
+    async fn plan(
+        &self,
+        options: &RestoreStream,
+        progress: &TransferProgress,
+    ) -> Result<PlannedRestore, Failure> {
+        let Self {
+            connection,
+            source,
+            restore_options,
+        } = self;
+        let planned = plan_restore(connection, &source.path, restore_options).await;
+        let (backup, mut plan) = planned.inspect_err(|error| {
+            progress.clear();
+            report_denial(connection, error);
+        })?;
+        let findings_beside = source.findings_beside(connection).await?;
+        plan.findings.extend(findings_beside.clone());
+
+        let request = RequestedRestore {
+            connection,
+            stream: &plan.stream,
+            backup: &source.path,
+            options: restore_options,
+            work_directory: &work_directory(options.source.work_dir.as_deref()),
+        };
+        let family = FamilyRestore::plan(request, &plan, findings_beside).await?;
+        Ok(PlannedRestore {
+            backup,
+            plan: family
+                .as_ref()
+                .and_then(FamilyRestore::preview)
+                .unwrap_or(plan),
+            family,
+        })
+    }
 }
 
 async fn count(
