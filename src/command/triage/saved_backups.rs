@@ -15,11 +15,13 @@ use lifeboat_archive::internal::offline::LoginSource;
 use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::{BackupPlace, Triage};
 
-/// Returns the connections by the ids of their accounts.
-pub(super) async fn log_in(
-    arguments: &Arguments,
-    triage: &Triage,
-) -> Result<BTreeMap<String, Connection>, Failure> {
+pub(super) struct Connections {
+    pub(super) system: Connection,
+    /// By the ids of their accounts.
+    pub(super) accounts: BTreeMap<String, Connection>,
+}
+
+pub(super) async fn log_in(arguments: &Arguments, triage: &Triage) -> Result<Connections, Failure> {
     let (system, logins) = Box::pin(arguments.connect.open()).await?;
     let accounts: BTreeSet<_> = triage
         .streams
@@ -30,7 +32,10 @@ pub(super) async fn log_in(
     for failure in failures {
         ui::status(&format!("warning: {failure}"));
     }
-    Ok(connections)
+    Ok(Connections {
+        system: system.connection().clone(),
+        accounts: connections,
+    })
 }
 
 /// Returns the logins with which the backups were taken, if the user has passed none and this machine has them.

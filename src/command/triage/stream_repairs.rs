@@ -114,7 +114,13 @@ impl StreamRepairs<'_> {
             .forecasts
             .iter()
             .any(|forecast| forecast.change != Change::None);
-        let Some(connection) = plan.connections.values().next().filter(|_| changes) else {
+        let Some(connection) = plan
+            .connections
+            .accounts
+            .values()
+            .next()
+            .filter(|_| changes)
+        else {
             return Ok(Vec::new());
         };
         let writer = JournalWriter {
@@ -175,6 +181,7 @@ impl StreamRepairs<'_> {
     async fn count_streams(&mut self, plan: &Plan) -> Result<(), Failure> {
         let tallies: BTreeMap<_, _> = plan
             .connections
+            .accounts
             .iter()
             .map(|(account, connection)| (account, AccountTally::new(connection)))
             .collect();
@@ -238,7 +245,7 @@ impl StreamRepairs<'_> {
     /// Without the record, a triage can doubt the stream until its next backup. That is no reason to stop.
     async fn record_restore(&self, plan: &Plan, stream: &StreamTriage) -> Result<(), Failure> {
         let restored = RestoredStream {
-            connection: &plan.connections[&stream.evidence.account_id],
+            connection: &plan.connections.accounts[&stream.evidence.account_id],
             name: &stream.stream,
             sources: &self.file.journal.streams[&stream.label()].sources,
         };
@@ -270,7 +277,7 @@ impl StreamRepairs<'_> {
             // An earlier run has restored it, and its merged backup is gone.
             let mut reopened = Vec::new();
             for place in record.sources.iter().filter(|_| backups.is_empty()) {
-                let connection = &plan.connections[&stream.evidence.account_id];
+                let connection = &plan.connections.accounts[&stream.evidence.account_id];
                 reopened
                     .push(open_backup(self.arguments, place, &stream.stream, connection).await?);
             }

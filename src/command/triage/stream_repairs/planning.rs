@@ -9,7 +9,7 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::repo_source::Source;
 use crate::command::triage::consumer_repairs::ConsumerRepair;
-use crate::command::triage::saved_backups::{log_in, open_backup};
+use crate::command::triage::saved_backups::{Connections, log_in, open_backup};
 use crate::exit::Exit;
 use crate::report::recovery_plan::PlanReport;
 use lifeboat_archive::internal::model::list_names;
@@ -29,8 +29,7 @@ pub(super) struct Plan {
     pub(super) streams: RecoveryPlan,
     pub(super) consumers: Vec<ConsumerRepair>,
     pub(super) report: PlanReport,
-    /// By the ids of their accounts.
-    pub(super) connections: BTreeMap<String, Connection>,
+    pub(super) connections: Connections,
     /// The exports of restore points last as long as the plan.
     _backups: Vec<Source>,
     /// The streams of the request.
@@ -60,8 +59,10 @@ impl Plan {
             .map(|work| (work.label.as_str(), &work.task))
             .collect();
         let openings = triage.streams.iter().map(|stream| {
-            let (label, connection) =
-                (stream.label(), connections.get(&stream.evidence.account_id));
+            let (label, connection) = (
+                stream.label(),
+                connections.accounts.get(&stream.evidence.account_id),
+            );
             open_stream(
                 arguments,
                 stream,
@@ -88,7 +89,7 @@ impl Plan {
                 continue;
             };
             for position in positions {
-                let connection = connections.get(&stream.evidence.account_id);
+                let connection = connections.accounts.get(&stream.evidence.account_id);
                 consumers.push(
                     Box::pin(ConsumerRepair::plan(
                         arguments, stream, position, connection,
@@ -209,11 +210,12 @@ impl Plan {
 async fn plan_streams(
     arguments: &Arguments,
     streams: &[SystemStream],
-    connections: &BTreeMap<String, Connection>,
+    connections: &Connections,
 ) -> Result<RecoveryPlan, Failure> {
     let request = RecoveryRequest {
         streams,
-        connections,
+        connections: &connections.accounts,
+        system: Some(&connections.system),
         allowances: &arguments.allow.allowances(),
         requested: None,
         work_directory: &std::env::current_dir()?,

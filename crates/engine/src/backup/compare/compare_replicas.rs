@@ -11,6 +11,7 @@ use lifeboat_wait::{Probe, pause_for, until};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
+use super::catch_up::CatchUp;
 use super::compare_archives::ArchiveComparison;
 use super::missing_messages::MissingMessages;
 use crate::backup::blocking::{ChunkReader, join};
@@ -23,8 +24,6 @@ use lifeboat_archive::internal::{ReadCallback, Sequences, VisitStop};
 const CURRENT_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a follower may stay silent while clients wait for the stream.
 const SILENT_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the followers must stay current.
-const CURRENT_FOR: Duration = Duration::from_secs(2);
 /// The number of operations that a follower may be behind, because clients may publish meanwhile.
 const MAX_LAG: u64 = 1000;
 /// How long it may take until a replica becomes leader.
@@ -160,9 +159,16 @@ impl RestoreJob<'_> {
         info.is_ok_and(|info| info.leader() == Some(server))
     }
 
-    /// Waits until the leader has reported every follower as current for a while. Right after a restore it does so
-    /// too early. If it stepped down then, followers would wait for its data ("catchup stalled") and give up only
-    /// after 15 s. While publishers are blocked, a silent follower is not awaited for long.
+    async fn check_catch_up(&self, info: &StreamInfo) -> CatchUp {
+        let family = self.plan.newer.family.as_ref();
+        match family.and_then(|family| family.followers.as_ref()) {
+            Some(followers) => followers.check(info).await,
+            None => CatchUp::Unknown,
+        }
+    }
+
+    /// Waits until the leader has reported every follower as current for a while: see [`CatchUp`]. While publishers are blocked, a
+    /// silent follower is not awaited for long.
     async fn wait_until_current(&self, publishers: Publishers) -> Result<StreamInfo> {
         let began = Instant::now();
         let stream = &self.plan.stream;
@@ -203,7 +209,9 @@ impl RestoreJob<'_> {
                 return not_current(String::from("the leader does not list all replicas"));
             }
             let since = *current_since.lock().get_or_insert_with(Instant::now);
-            if group.replicas.is_empty() || since.elapsed() >= CURRENT_FOR {
+            if group.replicas.is_empty()
+                || since.elapsed() >= self.check_catch_up(&info).await.patience()
+            {
                 return Probe::Ready(info);
             }
             Probe::Pending(String::from("all replicas are current"))

@@ -4,6 +4,7 @@
 //! has expired, or was acknowledged or evicted.
 
 mod acknowledgements;
+pub(super) mod catch_up;
 mod compare_archives;
 pub(super) mod compare_replicas;
 mod link_guard;

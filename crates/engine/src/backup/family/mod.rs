@@ -20,6 +20,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::compare::catch_up::FollowerHealth;
 use lifeboat_archive::internal::Sequences;
 
 pub(super) use link::{CopyLink, LinkedUpstream};
@@ -42,6 +43,8 @@ pub(crate) struct Family {
     pub(super) fitted_upstreams: BTreeSet<String>,
     /// The jobs of the backup that a queue still had when the plan read it. If one is gone at the restore, a worker has finished it.
     pub(super) surviving_jobs: Sequences,
+    /// Set if the recovery has the system account.
+    pub(super) followers: Option<FollowerHealth>,
     /// Whether the stream has lost nothing, so that its backup is only an earlier snapshot.
     pub(super) is_intact: bool,
 }

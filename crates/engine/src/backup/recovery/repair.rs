@@ -11,6 +11,7 @@ use super::limits::find_lowered;
 use super::member::Member;
 use super::request::{LossSource, RecoveryRequest};
 use crate::backup::blocking::run_blocking;
+use crate::backup::compare::catch_up::FollowerHealth;
 use crate::backup::error::Result;
 use crate::backup::family::{CopyLink, Family, LinkedUpstream};
 use crate::backup::newer::{Merge, MergeRequest, Merged};
@@ -178,6 +179,10 @@ impl Member<'_> {
     ) -> Result<Family> {
         let mut family = Family {
             later_copies: relations.later_copies.clone(),
+            followers: relations.request.system.map(|system| FollowerHealth {
+                system: system.clone(),
+                account: self.stream.account.clone(),
+            }),
             is_intact: self
                 .loss()
                 .is_none_or(|loss| loss.source == LossSource::Itself),

@@ -13,6 +13,8 @@ pub struct RecoveryRequest<'a> {
     pub streams: &'a [SystemStream],
     /// By the ids of their accounts.
     pub connections: &'a BTreeMap<String, Connection>,
+    /// The connection to the system account. It shortens the pauses of replicated streams.
+    pub system: Option<&'a Connection>,
     pub allowances: &'a Allowances,
     /// The options of a restore that the user has asked for. The damaged stream is then replaced even if it gains nothing, and a
     /// copy only if it would not follow otherwise.

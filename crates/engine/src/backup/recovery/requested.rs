@@ -43,6 +43,7 @@ impl<'a> RequestedRestore<'a> {
             let request = RecoveryRequest {
                 streams: &streams,
                 connections: &BTreeMap::from([(String::new(), self.connection.clone())]),
+                system: None,
                 allowances: &self.options.allowances,
                 requested: Some(self.options),
                 work_directory: self.work_directory,
