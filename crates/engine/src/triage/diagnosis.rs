@@ -107,6 +107,7 @@ impl Stream<'_> {
             .or_else(|| self.judge_unstarted_replica(seen))
             .or_else(|| self.judge_progress(seen))
             .or_else(|| self.find_doubt(seen))
+            .or_else(|| self.judge_disk_of_queue(seen))
             .or_else(|| self.judge_fullness(seen))
             .unwrap_or_else(|| {
                 Finding::new(

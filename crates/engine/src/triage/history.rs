@@ -10,6 +10,7 @@ use super::result::Case::{NeedsSalvage, Repairing, Unknown};
 use super::result::NodeState;
 use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, Backup};
+use crate::copies::StreamKey;
 use crate::links::Link;
 use crate::survey::SeenStream;
 use lifeboat_archive::internal::model::{count, parse_time_ns};
@@ -81,6 +82,55 @@ impl Stream<'_> {
             ),
             None => UNSAVED.to_owned(),
         }
+    }
+
+    pub(super) fn has_lost_history(self) -> bool {
+        let mut accidents = self.absences().flat_map(|absence| &absence.accidents);
+        let seen = self.situation.seen(self.key);
+        accidents.any(|accident| accident.damage.ends_history())
+            || seen.is_some_and(|seen| self.find_wiped_neighbor(seen).is_some())
+    }
+
+    /// A wiped queue shows no loss once its workers have finished more jobs than it had before. Other streams on its disk still do.
+    pub(super) fn judge_disk_of_queue(self, seen: &SeenStream) -> Option<Finding> {
+        let neighbor = self.situation.label(&self.find_wiped_neighbor(seen)?);
+        let reason = format!(
+            "{} has come back without the messages of {neighbor}, so it can have lost these too",
+            list(&seen.peers)
+        );
+        let finding = Finding {
+            need: Need::Restore(Basis::Suspicion),
+            ..self.restore(self.best_backup()?, &reason)
+        };
+        Some(self.acceptable(finding, None))
+    }
+
+    fn find_wiped_neighbor(self, seen: &SeenStream) -> Option<StreamKey> {
+        let situation = self.situation;
+        let is_exposed = seen.info.settings().is_queue()
+            && seen.peers.len() == 1
+            && situation.has_restarted(seen)
+            && !self.is_dismissed();
+        let saved_ns = self
+            .best_backup()
+            .filter(|_| is_exposed)?
+            .taken_at
+            .unix_timestamp_nanos();
+        let mut starts_ns = seen
+            .peers
+            .iter()
+            .filter_map(|node| situation.starts_ns.get(node));
+        if !starts_ns.any(|start_ns| i128::from(*start_ns) > saved_ns) {
+            return None;
+        }
+        let is_wiped = |key: &&StreamKey| {
+            let neighbor = situation
+                .seen(key)
+                .filter(|other| other.peers == seen.peers && *key != self.key);
+            neighbor.is_some_and(|other| situation.has_begun_after_restart(other))
+                && situation.has_certain_loss(key)
+        };
+        situation.absences.keys().find(is_wiped).cloned()
     }
 
     /// A server reports dropped messages for as long as it has the stream, so only a restore ends that.

@@ -1,6 +1,7 @@
 //! Accounts for the jobs of a queue: a job that was never delivered was not finished.
 
 use super::history::is_recreated;
+use super::sighting::Worker;
 use super::span::Span;
 use super::verdict::{Doubt, Evidence, Ledger};
 use crate::Sequences;
@@ -124,13 +125,30 @@ impl Span<'_> {
                 .as_ref()?
                 .iter()
                 .find(|now| now.id == before.id);
-            let deliveries = successor.map_or(Some(0), |now| now.deliveries)?;
+            let deliveries =
+                successor.map_or(Some(0), |now| self.count_deliveries_of_earlier_jobs(now))?;
             let is_unfiltered =
                 before.covers_stream || successor.is_some_and(|now| now.covers_stream);
             (is_unfiltered && before.sequence > 0)
                 .then(|| count_undelivered(removed, before.sequence, deliveries))
         });
         backlogs.max().unwrap_or(0)
+    }
+
+    /// A consumer without a filter reaches an earlier job only by receiving all later ones too.
+    fn count_deliveries_of_earlier_jobs(&self, successor: &Worker) -> Option<u64> {
+        let later_jobs = successor
+            .sequence
+            .saturating_sub(self.earlier.counts.last_sequence);
+        Some(
+            successor
+                .deliveries?
+                .saturating_sub(if successor.covers_stream {
+                    later_jobs
+                } else {
+                    0
+                }),
+        )
     }
 
     fn count_missed_by_all(&self, removed: &Sequences, replacement: Doubt) -> u64 {
