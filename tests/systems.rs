@@ -623,6 +623,14 @@ cases! {
 }
 
 cases! {
+    chains:
+    messages_that_are_copied_again_are_doubled_nowhere,
+    lost_aggregate_gets_the_sequences_of_its_mirror,
+    busy_queue_on_a_wiped_disk_gets_its_jobs_back,
+    replaced_consumer_of_an_interest_stream_is_a_doubt,
+}
+
+cases! {
     mirrored:
     #[ignore = "slow"]
     mirror_is_the_only_source_without_a_backup,

@@ -74,13 +74,18 @@ impl Counter<'_> {
         let mut rows = Vec::new();
         for (stream, restored) in summary.restored.iter().filter(|(_, own)| !own.skipped) {
             if let Some(backup) = backups.get(stream) {
-                rows.push(self.count_restore(restored, backup).await);
+                rows.push(self.count_restore(restored, backup, Relatives::All).await);
             }
         }
         rows
     }
 
-    pub(super) async fn count_restore(&self, summary: &RestoreSummary, backup: &Path) -> TallyRow {
+    pub(super) async fn count_restore(
+        &self,
+        summary: &RestoreSummary,
+        backup: &Path,
+        relatives: Relatives,
+    ) -> TallyRow {
         let mut sources = vec![saved(SourceKind::Backup, backup)];
         let replaced = summary.replaced_backup.as_deref();
         sources.extend(replaced.map(|directory| saved(SourceKind::Replaced, directory)));
@@ -91,7 +96,7 @@ impl Counter<'_> {
             stream: &summary.stream,
             sources: &sources,
             beginning: replaced.map_or(Beginning::Absent, |_| Beginning::Replaced),
-            relatives: Relatives::All,
+            relatives,
             began_ns: self.repairs.began_ns,
             republication: None,
             work_directory: &work_directory.map_or_else(lasting_directory, Path::to_owned),

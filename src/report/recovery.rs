@@ -44,6 +44,18 @@ impl RecoveryReport {
         lines.join("\n")
     }
 
+    /// What an earlier plan has brought back is among the messages that a later one keeps.
+    pub(crate) fn add_count(&mut self, label: String, mut count: Count) {
+        if let (Some(Count::Taken(earlier)), Count::Taken(tally)) =
+            (self.counts.get(&label), &mut count)
+        {
+            let returned = earlier.came_back.min(tally.kept);
+            tally.came_back += returned;
+            tally.kept -= returned;
+        }
+        self.counts.insert(label, count);
+    }
+
     pub(crate) fn table(&self) -> Option<String> {
         (!self.counts.is_empty()).then(|| tally_text(&self.rows()))
     }

@@ -1,6 +1,5 @@
 //! `restore stream`: restores a backup to a server.
 
-use std::path::Path;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
@@ -25,7 +24,7 @@ use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::internal::model::finding::Allowances;
 use lifeboat_engine::internal::backup::{
-    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, RequestedRestore,
+    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, Relatives, RequestedRestore,
     RestoreOptions, RestorePlan, RestoreSummary, StreamBackup, parse_setting, plan_restore,
     restore_as_planned,
 };
@@ -115,9 +114,8 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
 
     let mut rows = Vec::new();
     if options.restore.ends_with_tally() {
-        let gathered = family.as_ref().and_then(FamilyRestore::gathered_backup);
-        let directory = gathered.unwrap_or(&source.path);
-        let counting = count(repairs.in_account(connection), &summary, &backup, directory);
+        let counter = repairs.in_account(connection);
+        let counting = count(counter, &summary, &backup, family.as_ref());
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
     let directories = summary
@@ -172,13 +170,25 @@ async fn count(
     counter: Counter<'_>,
     summary: &RestoreSummary,
     backup: &StreamBackup,
-    directory: &Path,
+    family: Option<&FamilyRestore>,
 ) -> TallyRow {
     if is_renamed_bucket(backup.stream(), &summary.stream) {
         let count = Count::Failed(String::from(RENAMED_BUCKET));
         return TallyRow::new(summary.stream.clone(), count, |_| None);
     }
-    counter.count_restore(summary, directory).await
+    match family.and_then(FamilyRestore::gathered_backup) {
+        // The plan has read the copies.
+        Some(gathered) => {
+            counter
+                .count_restore(summary, gathered, Relatives::Upstreams)
+                .await
+        }
+        None => {
+            counter
+                .count_restore(summary, &backup.files.path, Relatives::All)
+                .await
+        }
+    }
 }
 
 /// Connects, and opens the backup.

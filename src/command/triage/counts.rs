@@ -72,6 +72,10 @@ pub(super) async fn count(tallies: &AccountTally<'_>, request: CountRequest<'_>)
         // The restore has found these in the stream, so workers or schedules have finished them since.
         for lack in &mut tally.lacks {
             tally.finished += std::mem::take(&mut lack.undecided);
+            // They return with other times, and the comparison with the upstreams covers them.
+            if lack.kind == SourceKind::Replaced {
+                lack.missing = lack.missing.saturating_sub(request.record.withdrawn);
+            }
         }
         tally.lacks.retain(|lack| lack.missing > 0);
         // The merged backup and the export of a point are temporary.

@@ -25,7 +25,9 @@ use crate::report::recovery_plan::PlanReport;
 use crate::ui;
 use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
 use lifeboat_archive::internal::model::{count, list_names};
-use lifeboat_engine::internal::backup::{AccountTally, Change, IfExists, RecoveryProgress};
+use lifeboat_engine::internal::backup::{
+    AccountTally, Change, IfExists, RecoveryProgress, RestoreSummary,
+};
 use lifeboat_engine::internal::triage::recovery::{RepairState, StreamWork};
 use lifeboat_engine::internal::triage::{StreamTriage, Triage};
 use planning::Plan;
@@ -293,7 +295,7 @@ impl StreamRepairs<'_> {
         };
         let count = self.operator.unless_stopped(counting).await?;
         let comparison = counts::compare(&count, record);
-        self.report.counts.insert(label, count);
+        self.report.add_count(label, count);
         Ok(comparison)
     }
 }
@@ -303,13 +305,11 @@ impl RecoveryProgress for JournalWriter<'_> {
         self.report.saved_directory(label)
     }
 
-    fn restored(&self, label: &str) {
+    fn restored(&self, label: &str, summary: &RestoreSummary) {
         let mut file = self.file.lock();
-        file.journal
-            .streams
-            .entry(label.to_owned())
-            .or_default()
-            .state = RepairState::Restored;
+        let record = file.journal.streams.entry(label.to_owned()).or_default();
+        record.state = RepairState::Restored;
+        record.withdrawn = summary.withdrawn.len();
         // The next run would find the stream healthy, and only leave out its count.
         if let Err(failure) = file.save() {
             ui::status(&format!("warning: {failure}"));

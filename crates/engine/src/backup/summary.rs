@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::compare::missing_messages::MissingMessages;
 use lifeboat_archive::internal::Consumer;
+use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::offline::Manifest;
 
@@ -59,6 +60,9 @@ pub struct RestoreSummary {
     pub replaced_backup: Option<PathBuf>,
     /// How long the restore took.
     pub elapsed: Duration,
+    /// The sequences that a repaired mirror or source has given up, because it has their messages twice or copies them again.
+    #[doc(hidden)]
+    pub withdrawn: Sequences,
 }
 
 impl RestoreSummary {

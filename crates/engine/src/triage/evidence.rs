@@ -17,6 +17,8 @@ pub struct Evidence {
     pub upstreams: BTreeMap<String, String>,
     /// Whether it is in memory, and its servers can restore it only with file storage.
     pub(super) leaves_memory: bool,
+    /// Whether it was deleted, wiped or rolled back.
+    pub has_lost_history: bool,
     /// The names with which `lifeboat accept` records its losses.
     pub(super) acceptances: Vec<String>,
     /// The patterns of `--accept` for the losses that no place can record.

@@ -34,6 +34,7 @@ impl<'a> Commands<'a> {
                 .collect(),
             upstreams,
             leaves_memory: self.leaves_memory(key),
+            has_lost_history: stream.has_lost_history(),
             acceptances: finding.acceptances.clone(),
             dismissals: finding.dismissals.clone(),
         }

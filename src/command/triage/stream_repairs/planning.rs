@@ -274,6 +274,7 @@ async fn open_stream(
             .unwrap_or_default(),
         messages: *removed,
         has_lowered_limit: *has_lowered_limit,
+        has_lost_history: stream.evidence.has_lost_history,
         leaves_memory: *leaves_memory,
     });
     Ok(opened)

@@ -1,5 +1,7 @@
 //! The messages of an upstream and of its copy, reduced to what identifies them.
 
+use lifeboat_archive::internal::Sequences;
+
 /// How far the clock of a copy's server can be behind that of its upstream.
 const CLOCK_SKEW_NS: i64 = 2_000_000_000;
 
@@ -34,6 +36,10 @@ pub(super) struct UpstreamEntries {
     /// In the order of their sequences.
     pub(super) entries: Vec<Entry>,
     pub(super) last_sequence: u64,
+    /// The sequences whose messages its own realignment has removed, because it has or gets them at other ones.
+    pub(super) withdrawn: Sequences,
+    /// Whether it has sources, so that it can have stored one message at different times.
+    pub(super) is_aggregate: bool,
 }
 
 impl UpstreamEntries {

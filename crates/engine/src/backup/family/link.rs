@@ -83,9 +83,17 @@ impl CopyLink {
         self.keeps_subjects
     }
 
-    pub(crate) fn with_upstream(self, upstream: &StreamBackup) -> Result<LinkedUpstream> {
+    /// The repair of the upstream has `withdrawn` some of its sequences.
+    pub(crate) fn with_upstream(
+        self,
+        upstream: &StreamBackup,
+        withdrawn: Sequences,
+    ) -> Result<LinkedUpstream> {
         Ok(LinkedUpstream {
-            entries: self.read_upstream(upstream)?,
+            entries: UpstreamEntries {
+                withdrawn,
+                ..self.read_upstream(upstream)?
+            },
             link: self,
         })
     }
@@ -123,6 +131,10 @@ impl CopyLink {
         Ok(UpstreamEntries {
             entries,
             last_sequence: upstream.last_sequence(),
+            withdrawn: Sequences::new(),
+            is_aggregate: upstream
+                .config()
+                .is_ok_and(|config| StreamConfig::of(config).has_sources()),
         })
     }
 

@@ -40,6 +40,8 @@ enum Match {
     /// The upstream has it at this sequence.
     Original(u64),
     Duplicate,
+    /// The upstream has given up its sequence, and has or gets it at a later one.
+    Withdrawn,
     /// The upstream has removed it.
     Removed,
     /// The upstream has given its sequence to another message, or is going to.
@@ -66,6 +68,9 @@ impl Realignment {
                 Match::Duplicate => {
                     realignment.duplicates.insert(entry.sequence);
                 }
+                Match::Withdrawn => {
+                    realignment.copied_again.insert(entry.sequence);
+                }
                 Match::Original(_) if has_skipped => {
                     realignment.copied_again.insert(entry.sequence);
                 }
@@ -90,14 +95,24 @@ impl Realignment {
                 .iter()
                 .zip(match_all(copy.copied, upstream, CopyKind::Mirror))
         {
-            let is_in_place = found == Match::Original(entry.sequence) || found == Match::Removed;
+            let is_in_place = [
+                Match::Original(entry.sequence),
+                Match::Removed,
+                Match::Withdrawn,
+            ]
+            .contains(&found);
             is_cut |= !is_in_place || skips(realignment.position, entry.sequence);
             if !is_cut {
                 realignment.position = entry.sequence;
-            } else if let Match::Original(_) | Match::Duplicate = found {
-                realignment.copied_again.insert(entry.sequence);
-            } else {
-                realignment.foreign.insert(entry.sequence);
+            }
+            match found {
+                Match::Original(_) | Match::Removed if !is_cut => {}
+                Match::Original(_) | Match::Duplicate | Match::Withdrawn => {
+                    realignment.copied_again.insert(entry.sequence);
+                }
+                Match::Removed | Match::Foreign => {
+                    realignment.foreign.insert(entry.sequence);
+                }
             }
         }
         // Filters and limits can have left the last sequences of a mirror without messages.
@@ -111,10 +126,12 @@ impl Realignment {
         realignment
     }
 
-    /// Whether any message of the copy changes.
-    pub(crate) fn changes_messages(&self) -> bool {
-        let removed = [&self.duplicates, &self.copied_again, &self.foreign];
-        !self.origins.is_empty() || removed.iter().any(|messages| !messages.is_empty())
+    /// Returns the messages of the copy that leave, or get another origin.
+    pub(crate) fn changed_messages(&self) -> Sequences {
+        &self.duplicates
+            | &self.copied_again
+            | &self.foreign
+            | self.origins.keys().collect::<Sequences>()
     }
 
     /// Only the last message decides where a source continues, so earlier foreign ones do no harm.
@@ -136,25 +153,26 @@ fn match_all(copied: &[CopiedEntry], upstream: &UpstreamEntries, kind: CopyKind)
             CopyKind::Mirror => copy.can_be_copy_of(original, kind),
             CopyKind::Source => copy.digest == original.digest,
         };
+        let is_withdrawn = upstream.withdrawn.contains(copy.origin);
         match upstream.at(copy.origin) {
             Some(original) if is_original(original) && taken.insert(copy.origin) => {
                 Match::Original(copy.origin)
             }
             Some(original) if is_original(original) => Match::Duplicate,
+            None if copy.origin <= upstream.last_sequence && is_withdrawn => Match::Withdrawn,
             None if copy.origin <= upstream.last_sequence => Match::Removed,
+            Some(_) | None if is_withdrawn => Match::Duplicate,
             Some(_) | None => Match::Foreign,
         }
     });
     let mut matches: Vec<_> = matches.collect();
 
-    let mut free = HashMap::<u64, VecDeque<&Entry>>::new();
-    for original in upstream
-        .entries
-        .iter()
-        .filter(|original| !taken.contains(original.sequence))
-    {
-        free.entry(original.digest).or_default().push_back(original);
-    }
+    let mut free = index_by_digest(
+        upstream
+            .entries
+            .iter()
+            .filter(|original| !taken.contains(original.sequence)),
+    );
     for (copy, found) in copied.iter().zip(&mut matches) {
         let Some(candidates) = free
             .get_mut(&copy.digest)
@@ -178,5 +196,52 @@ fn match_all(copied: &[CopiedEntry], upstream: &UpstreamEntries, kind: CopyKind)
             *found = Match::Original(original.sequence);
         }
     }
+    if matches.contains(&Match::Foreign) {
+        find_second_copies(copied, &mut matches, upstream, kind);
+    }
     matches
+}
+
+/// A backup of a source can have a message under the origin that it had before a repair, beside the copy that the source has taken
+/// since. And an aggregate that was created again has given the same message another time and sequence.
+fn find_second_copies(
+    copied: &[CopiedEntry],
+    matches: &mut [Match],
+    upstream: &UpstreamEntries,
+    kind: CopyKind,
+) {
+    let mut originals = index_by_digest(upstream.entries.iter());
+    for (copy, found) in copied
+        .iter()
+        .zip(matches)
+        .filter(|(_, found)| **found == Match::Foreign)
+    {
+        let Some(candidates) = originals.get_mut(&copy.digest) else {
+            continue;
+        };
+        let first = match kind {
+            _ if upstream.is_aggregate => 0,
+            CopyKind::Source => {
+                candidates.partition_point(|original| original.sequence <= copy.origin)
+            }
+            CopyKind::Mirror => continue,
+        };
+        if candidates
+            .get(first)
+            .is_some_and(|original| copy.is_not_before(original.time_ns))
+        {
+            candidates.remove(first);
+            *found = Match::Duplicate;
+        }
+    }
+}
+
+fn index_by_digest<'a>(
+    entries: impl Iterator<Item = &'a Entry>,
+) -> HashMap<u64, VecDeque<&'a Entry>> {
+    let mut index = HashMap::<u64, VecDeque<&Entry>>::new();
+    for entry in entries {
+        index.entry(entry.digest).or_default().push_back(entry);
+    }
+    index
 }

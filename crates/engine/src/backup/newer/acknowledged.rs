@@ -4,11 +4,26 @@
 //! floor to 3, and then no longer writes the acknowledgements of 1 and 2 to its store (measured on 2.12.8 and 2.15.1). A snapshot
 //! has both as pending, so the restored consumer would repeat them.
 
+use super::report::MergeReport;
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::{Consumer, ConsumerState};
 
+/// Adds the repeats that it can't prevent to the `report`.
+pub(super) fn correct_states(
+    consumers: &mut [Consumer],
+    infos: &[ConsumerInfo],
+    report: &mut MergeReport,
+) {
+    for consumer in consumers {
+        remove_false_dead_letters(consumer);
+        if let Some(info) = infos.iter().find(|info| info.name == consumer.name) {
+            report.add_repeats(&info.name, remove_acknowledged(consumer, info));
+        }
+    }
+}
+
 /// Removes the pending messages that the report shows as acknowledged. Returns the number of those that it can't identify.
-pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo) -> u64 {
+fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo) -> u64 {
     let state = &mut consumer.state;
     let acknowledged = (state.pending.len() as u64).saturating_sub(report.num_ack_pending);
     if report.delivered.consumer != state.delivered.consumer || acknowledged == 0 {
@@ -30,7 +45,7 @@ pub(super) fn remove_acknowledged(consumer: &mut Consumer, report: &ConsumerInfo
 }
 
 /// Without a delivery, the jobs before the position of a consumer are no dead letters, and a server would not keep them.
-pub(super) fn remove_false_dead_letters(consumer: &mut Consumer) {
+fn remove_false_dead_letters(consumer: &mut Consumer) {
     if consumer.state.delivered.consumer == 0 {
         consumer.state.redelivered.clear();
     }

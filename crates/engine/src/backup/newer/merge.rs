@@ -4,9 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::acknowledged::{
-    remove_acknowledged, remove_false_dead_letters, remove_foreign_acknowledgements,
-};
+use super::acknowledged::{correct_states, remove_foreign_acknowledgements};
 use super::addition::Addition;
 use super::alignment::{Alignment, HistoryEnd};
 use super::consumers::{MergedConsumers, Side};
@@ -42,6 +40,8 @@ pub(crate) struct Merge {
     end: HistoryEnd,
     /// The last sequence of the backup.
     saved_end: u64,
+    /// That of the last added stream.
+    placement: Placement,
     reports: Vec<MergeReport>,
 }
 
@@ -73,6 +73,7 @@ impl Merge {
                 saved_rules,
                 backup,
                 supplement,
+                placement: Placement::default(),
                 reports: Vec::new(),
             })
         })
@@ -131,6 +132,7 @@ impl Merge {
                 &mut self.backup,
                 self.supplement,
                 &self.request.family,
+                &self.placement,
                 self.saved_end,
             )?;
             Ok(Merged {
@@ -261,6 +263,7 @@ impl Merge {
 
         let consumers = consumers.into_consumers(&selection.kept);
         self.commit(selection.kept, consumers, addition.placement.last_sequence)?;
+        self.placement = addition.placement;
         self.reports.push(addition.report);
         Ok(unclaimed)
     }
@@ -272,19 +275,9 @@ impl Merge {
         report: &mut MergeReport,
     ) -> Result<Vec<Consumer>> {
         let mut consumers = replaced.complete_consumers()?;
-        consumers.iter_mut().for_each(remove_false_dead_letters);
         // A queue has removed what was acknowledged.
-        for info in infos
-            .iter()
-            .filter(|_| self.rules.model.meaning != Meaning::Jobs)
-        {
-            if let Some(consumer) = consumers
-                .iter_mut()
-                .find(|consumer| consumer.name == info.name)
-            {
-                report.add_repeats(&info.name, remove_acknowledged(consumer, info));
-            }
-        }
+        let is_queue = self.rules.model.meaning == Meaning::Jobs;
+        correct_states(&mut consumers, if is_queue { &[] } else { infos }, report);
         // The plan decides where the saved consumer of a copy continues, because it has compared that copy.
         let serves_copy = |live: &Consumer| {
             live.is_sourcing()

@@ -1,5 +1,6 @@
 //! Fits a merged copy to its upstreams: applies the [`Realignment`] of each link to its messages, its consumers and its positions.
 
+use super::placement::Placement;
 use crate::backup::error::Result;
 use crate::backup::family::{Family, Realignment};
 use crate::backup::stream_backup::StreamBackup;
@@ -8,21 +9,26 @@ use crate::copies::SOURCE_HEADER;
 use lifeboat_archive::internal::model::effects::HeaderBlock;
 use lifeboat_archive::internal::{ConsumerState, Message, Sequences, Supplement};
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct RealignmentReport {
     /// Whether the copy does not fit its upstreams as it was.
     pub(crate) is_needed: bool,
     pub(crate) duplicates: u64,
     pub(crate) copied_again: u64,
+    /// The sequences of those two kinds in the replaced stream. Its own copies have to give them up too.
+    pub(crate) withdrawn: Sequences,
+    /// The messages of the backup that do not come back after all.
+    pub(crate) rejected: u64,
     /// The messages of a mirror that leave, although its upstream lacks them.
     pub(crate) only_copies: u64,
 }
 
-/// The backup from which the merge has begun ends at `saved_end`.
+/// The backup from which the merge has begun ends at `saved_end`. The `placement` has the messages of the replaced stream.
 pub(super) fn realign(
     backup: &mut StreamBackup,
     mut supplement: Supplement,
     family: &Family,
+    placement: &Placement,
     saved_end: u64,
 ) -> Result<RealignmentReport> {
     let mut report = RealignmentReport::default();
@@ -36,12 +42,17 @@ pub(super) fn realign(
     if !family.is_intact {
         unremoved.insert_range(saved_end.saturating_add(1)..=last_sequence);
     }
+    let running = placement.up_to(u64::MAX);
     for upstream in &family.upstreams {
         let realignment = upstream.realign(backup, &unremoved)?;
-        kept -= &realignment.duplicates | &realignment.copied_again;
-        report.duplicates += realignment.duplicates.len();
-        report.copied_again += realignment.copied_again.len();
-        report.is_needed |= realignment.changes_messages();
+        let withdrawn = &realignment.duplicates | &realignment.copied_again;
+        kept -= &withdrawn;
+        report.duplicates += realignment.duplicates.intersection_len(&running);
+        report.copied_again += realignment.copied_again.intersection_len(&running);
+        report.withdrawn |= placement.originals_of(&withdrawn);
+        report.rejected += (withdrawn - &running).len();
+        let changed = realignment.changed_messages();
+        report.is_needed |= !changed.is_disjoint(&running);
         if upstream.link.is_mirror() {
             kept -= &realignment.foreign;
             report.only_copies = realignment.foreign.len();
@@ -52,7 +63,7 @@ pub(super) fn realign(
         rewrite_origins(backup, &realignment, &mut supplement)?;
         // Limits can have removed the last messages of a source, so that only the recorded position shows them.
         let recorded = positions.get(&upstream.link.config).unwrap_or(0);
-        let is_valid = !realignment.changes_messages() && recorded <= upstream.last_sequence();
+        let is_valid = changed.is_empty() && recorded <= upstream.last_sequence();
         let position = realignment
             .position
             .max(if is_valid { recorded } else { 0 });

@@ -223,10 +223,13 @@ impl RestorePlan {
             merge = merge.add(connection, directory, is_running).await?;
         }
         let Merged {
-            backup, reports, ..
+            backup,
+            reports,
+            realignment,
         } = merge.finish().await?;
 
         let mut plan = self.with_merged(&backup, &reports, overrides).await?;
+        plan.newer.withdrawn = realignment.withdrawn;
         check_message_size(connection, &backup, &mut plan).await?;
         plan.check()?;
         plan.remove_repeated_findings();

@@ -11,6 +11,7 @@ use super::upload_form::UploadPlan;
 use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
+use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
 use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
@@ -137,6 +138,8 @@ pub(crate) struct NewerPlan {
     pub(crate) only_consumer: Option<String>,
     /// Set by a recovery.
     pub(crate) family: Option<Family>,
+    /// The sequences that the merge has taken from a copy, so that it gets their messages once.
+    pub(crate) withdrawn: Sequences,
     /// What the result of the merge replaces.
     pub(crate) provisional: Findings,
 }

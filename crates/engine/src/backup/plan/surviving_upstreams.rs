@@ -117,8 +117,15 @@ fn add_harms(plan: &mut RestorePlan, misfits: Vec<Misfit>) {
         .existing
         .as_ref()
         .is_some_and(|existing| existing.messages > 0);
+    // A copy that gets only its own messages back has had the misfit before.
+    let is_intact = plan
+        .newer
+        .family
+        .as_ref()
+        .is_some_and(|family| family.is_intact);
     for misfit in misfits {
         if misfit.is_certain
+            && !is_intact
             && misfit.has_staying_upstream
             && has_messages
             && plan.action == Action::Replace

@@ -36,7 +36,7 @@ pub trait RecoveryProgress: Sync {
     /// Returns the directory in which a stream is saved before its replacement.
     fn saved_directory(&self, label: &str) -> PathBuf;
     /// Reports that the restore of a stream has succeeded.
-    fn restored(&self, _label: &str) {}
+    fn restored(&self, _label: &str, _summary: &RestoreSummary) {}
     /// Returns what shows the progress of the restores.
     fn transfer(&self) -> &dyn Progress {
         &()
@@ -89,18 +89,14 @@ impl RecoveryPlan {
             for repair in self.groups.iter().flatten() {
                 run_until(&stop, repair.detach()).await?;
             }
-            let mut results = BTreeMap::<_, Result<_>>::new();
+            let mut results = BTreeMap::new();
             for group in &self.groups {
                 let mut attempts = Vec::new();
                 for repair in group {
-                    let failed = repair
-                        .repaired_upstreams
-                        .iter()
-                        .find(|label| results.get(*label).is_some_and(Result::is_err));
                     let attempt = Attempt {
                         plan: self,
                         repair,
-                        failed_upstream: failed.cloned(),
+                        earlier: &results,
                         is_fresh,
                         progress,
                         stop: stop.clone(),
@@ -137,21 +133,25 @@ impl Repair {
     }
 }
 
-struct Attempt<'a> {
+struct Attempt<'a, 's> {
     plan: &'a RecoveryPlan,
     repair: &'a Repair,
-    failed_upstream: Option<String>,
+    /// The results of the groups before its own, by the labels of their streams.
+    earlier: &'a BTreeMap<String, Result<RestoreSummary>>,
     /// Whether the plan of its restore still holds.
     is_fresh: bool,
     progress: &'a dyn RecoveryProgress,
-    stop: Stop<'a>,
+    stop: Stop<'s>,
 }
 
-impl Attempt<'_> {
+impl Attempt<'_, '_> {
     async fn run(self, slots: &Slots) -> Result<RestoreSummary> {
         let repair = self.repair;
         // A copy that is fitted to a damaged upstream could lose what only that copy has.
-        if let Some(upstream) = &self.failed_upstream {
+        let mut upstreams = repair.repaired_upstreams.iter();
+        if let Some(upstream) =
+            upstreams.find(|label| self.earlier.get(*label).is_some_and(Result::is_err))
+        {
             return Err(refusal(
                 &repair.name,
                 format_args!("its upstream {upstream} was not repaired"),
@@ -180,7 +180,7 @@ impl Attempt<'_> {
             self.stop.clone(),
         )
         .await?;
-        self.progress.restored(&repair.label);
+        self.progress.restored(&repair.label, &summary);
         Ok(summary)
     }
 
@@ -205,7 +205,16 @@ impl Attempt<'_> {
                     )
                 }
             };
-            family.upstreams.push(read_upstream(link, snapshot).await?);
+            let summary = self
+                .earlier
+                .get(upstream)
+                .and_then(|result| result.as_ref().ok());
+            let withdrawn = summary
+                .map(|summary| summary.withdrawn.clone())
+                .unwrap_or_default();
+            family
+                .upstreams
+                .push(read_upstream(link, snapshot, withdrawn).await?);
         }
         Ok(family)
     }

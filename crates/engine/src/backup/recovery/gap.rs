@@ -130,13 +130,17 @@ fn count_deliveries(
     running: &StreamBackup,
     retention: RetentionPolicy,
 ) -> u64 {
+    let recreated = running.find_recreated_consumers(backup);
     let since_backup = |consumer: &Consumer| {
+        if recreated.contains(&consumer.name) {
+            return u64::MAX;
+        }
         let saved = backup
             .consumers
             .iter()
             .find(|saved| saved.name == consumer.name);
         let then = saved.map_or(0, |saved| saved.state.delivered.consumer);
-        // A consumer that was created again has lost its count.
+        // A reset has lost the count too.
         consumer
             .state
             .delivered

@@ -47,6 +47,8 @@ struct Extension {
     witnesses: Vec<Witness>,
     /// Whether a lowered limit is still removing messages of the running stream, so that the backup has to keep them.
     is_draining: bool,
+    /// Whether the running stream is a queue that has lost its history. Its jobs can have passed the sequences of the backup.
+    has_begun_again: bool,
     scratch: PathBuf,
 }
 
@@ -77,6 +79,7 @@ impl Member<'_> {
             }
             backups.push(emptied(running)?);
         }
+        let witnesses = self.choose_witnesses(witnesses, family)?;
         let mut later = Vec::new();
         let mut gathered = self.extend(&backups, 0, &witnesses).await?;
         for index in 1..backups.len() {
@@ -99,6 +102,24 @@ impl Member<'_> {
         Ok(gathered)
     }
 
+    /// A queue has finished an unknown part of what its copies have. A copy gets its messages from its upstreams, but an aggregate
+    /// would give them other sequences than its mirrors have. It can take them from those if the positions of all its sources follow.
+    fn choose_witnesses(
+        &self,
+        mut witnesses: Vec<Witness>,
+        family: &Family,
+    ) -> Result<Vec<Witness>> {
+        let config = self.config()?;
+        let settings = StreamConfig::of(&config);
+        let is_fitted_aggregate =
+            settings.has_sources() && settings.sources().len() == family.upstreams.len();
+        witnesses.retain(|witness| {
+            !settings.is_queue()
+                && (!settings.is_copy() || (is_fitted_aggregate && witness.link.is_mirror()))
+        });
+        Ok(witnesses)
+    }
+
     /// Each accident has its own gap, between the backup before it and the next state of the stream.
     async fn extend(
         &self,
@@ -109,12 +130,16 @@ impl Member<'_> {
         let next = backups.get(index + 1);
         let scratch = self.scratch.join(format!("backup-{index}"));
         std::fs::create_dir(&scratch).map_err(BackupError::io("creating", &scratch))?;
+        let is_queue = StreamConfig::of(backups[index].config()?).is_queue();
         let extension = Extension {
             backup: backups[index].clone(),
             running: next.or(self.running.as_ref()).cloned(),
             until_ns: next.and_then(StreamBackup::end_time_ns).unwrap_or(i64::MAX),
             witnesses: witnesses.to_vec(),
             is_draining: next.is_none() && self.loss().is_some_and(|loss| loss.has_lowered_limit),
+            has_begun_again: next.is_none()
+                && is_queue
+                && self.loss().is_some_and(|loss| loss.has_lost_history),
             scratch,
         };
         run_blocking(move || extension.apply()).await?
@@ -163,21 +188,16 @@ impl Gathered {
 }
 
 impl Extension {
-    fn apply(mut self) -> Result<Gathered> {
+    fn apply(self) -> Result<Gathered> {
         let end = BackupEnd {
             sequence: self.backup.scan.last_sequence,
             time_ns: self.backup.last_time_ns(),
             until_ns: self.until_ns,
             has_parted: match &self.running {
-                Some(running) => has_parted(&self.backup, running)?,
+                Some(running) => self.has_begun_again || has_parted(&self.backup, running)?,
                 None => true,
             },
         };
-        // A queue has finished an unknown part of what its copies have, and a copy gets its messages from its upstreams.
-        let settings = StreamConfig::of(self.backup.config()?);
-        if settings.is_queue() || settings.is_copy() {
-            self.witnesses.clear();
-        }
         let tails = self.witnesses.iter().map(|witness| {
             witness
                 .link

@@ -17,6 +17,7 @@ use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
+use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::group_by_upstreams;
 use lifeboat_archive::internal::offline::Staging;
@@ -331,6 +332,7 @@ impl Outcome {
         Self {
             forecast: Forecast::refused(label, obstacle),
             content: None,
+            withdrawn: Sequences::new(),
             repair: None,
         }
     }

@@ -23,11 +23,11 @@ impl Member<'_> {
         restarts: bool,
     ) -> Result<Forecast> {
         let (config, realignment, report) =
-            (self.config()?, merged.realignment, merged.reports.last());
+            (self.config()?, &merged.realignment, merged.reports.last());
         if realignment.only_copies > 0 {
             return Ok(Forecast {
                 warnings: vec![format!(
-                    "it stays as it is, because it has the only copy of {}, which its upstream can't take back",
+                    "it stays as it is, because it has the only copy of {}, which its upstream can't take back; to make it follow again, back it up, delete it, and create it again",
                     count(realignment.only_copies, "message")
                 )],
                 ..Forecast::unchanged(&self.stream.label)
@@ -39,7 +39,7 @@ impl Member<'_> {
         );
         let mut forecast = Forecast {
             // The backup of a copy can have the duplicates that an earlier repair has removed.
-            comes_back: returned.saturating_sub(realignment.duplicates),
+            comes_back: returned.saturating_sub(realignment.rejected),
             from_copies: gathered.from_copies.clone(),
             left_out: report.map_or(0, MergeReport::missing_messages),
             duplicates: realignment.duplicates,
@@ -54,6 +54,7 @@ impl Member<'_> {
             warnings: report.map(MergeReport::missing).unwrap_or_default(),
             ..Forecast::unchanged(&self.stream.label)
         };
+        forecast.from_copies.retain(|_, _| forecast.comes_back > 0);
         let gains = forecast.comes_back > 0
             || !forecast.returning_consumers.is_empty()
             || !forecast.settings.is_empty();

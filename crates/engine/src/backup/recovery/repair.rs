@@ -35,6 +35,8 @@ const QUICK_REPLACEMENT_BYTES: u64 = 64 << 20;
 pub(super) struct Outcome {
     pub(super) forecast: Forecast,
     pub(super) content: Option<StreamBackup>,
+    /// The sequences that its realignment removes.
+    pub(super) withdrawn: Sequences,
     /// Not set if the stream stays as it is.
     pub(super) repair: Option<Repair>,
 }
@@ -85,6 +87,7 @@ impl Member<'_> {
         let mut outcome = Outcome {
             forecast: Forecast::unchanged(&self.stream.label),
             content: self.running.clone(),
+            withdrawn: Sequences::new(),
             repair: None,
         };
         if self.loss().is_none() && links.is_empty() {
@@ -166,6 +169,7 @@ impl Member<'_> {
             repair.links.iter().any(|linked| !linked.link.is_mirror());
         Ok(Outcome {
             content: Some(merged.backup),
+            withdrawn: merged.realignment.withdrawn,
             repair: Some(repair),
             ..outcome
         })
@@ -189,9 +193,14 @@ impl Member<'_> {
             ..Family::default()
         };
         for UpstreamLink { link, upstream } in links {
-            if let Some(content) = &relations.earlier[upstream].content {
+            let Outcome {
+                content, withdrawn, ..
+            } = &relations.earlier[upstream];
+            if let Some(content) = content {
                 family.fitted_upstreams.insert(link.upstream_key.clone());
-                family.upstreams.push(read_upstream(link, content).await?);
+                family
+                    .upstreams
+                    .push(read_upstream(link, content, withdrawn.clone()).await?);
             }
         }
         Ok(family)
@@ -333,9 +342,10 @@ impl Repair {
 pub(super) async fn read_upstream(
     link: &CopyLink,
     upstream: &StreamBackup,
+    withdrawn: Sequences,
 ) -> Result<Arc<LinkedUpstream>> {
     let (link, upstream) = (link.clone(), upstream.clone());
     Ok(Arc::new(
-        run_blocking(move || link.with_upstream(&upstream)).await??,
+        run_blocking(move || link.with_upstream(&upstream, withdrawn)).await??,
     ))
 }

@@ -51,6 +51,8 @@ pub struct StreamLoss {
     pub messages: u64,
     /// Whether the accident was a lower limit.
     pub has_lowered_limit: bool,
+    /// Whether it was deleted, wiped or rolled back.
+    pub has_lost_history: bool,
     /// Whether it is in memory, and its servers can restore it only with file storage.
     pub leaves_memory: bool,
 }

@@ -63,6 +63,7 @@ impl<'a> RequestedRestore<'a> {
                 saved_streams: Vec::new(),
                 messages: 0,
                 has_lowered_limit: false,
+                has_lost_history: false,
                 leaves_memory: false,
             }),
         }

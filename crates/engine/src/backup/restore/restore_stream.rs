@@ -242,6 +242,7 @@ fn add_execution(summary: &mut RestoreSummary, execution: Execution, job: &Resto
         summary.messages = plan.messages;
         summary.last_sequence = plan.last_sequence;
         summary.consumers = plan.durable_consumers().count();
+        summary.withdrawn = plan.newer.withdrawn;
         summary.findings = plan.findings;
     }
     summary

@@ -54,6 +54,8 @@ pub struct StreamRecord {
     pub gone: Bounds,
     /// The messages that a source has, and that its last plan has left out.
     pub left_out: u64,
+    /// The messages that its last restore has taken from a copy, which has or gets them under other sequences.
+    pub withdrawn: u64,
     /// It can have lost further messages after this time.
     pub unknown_since: Option<String>,
     /// Whether neither a server nor a backup has it.

@@ -208,7 +208,7 @@ proptest! {
             upstream.append(1000);
             copy.follow(upstream);
             prop_assert_eq!(copy.numbers(upstream), upstream.numbers());
-            prop_assert!(!copy.realignment(upstream).changes_messages());
+            prop_assert!(copy.realignment(upstream).changed_messages().is_empty());
         }
     }
 }
@@ -246,7 +246,7 @@ fn source_is_not_refilled_with_what_it_has_removed_itself() {
     copy.messages
         .retain(|message| [3, 5].contains(&message.sequence));
     let realignment = copy.realignment(&upstream);
-    assert!(!realignment.changes_messages());
+    assert!(realignment.changed_messages().is_empty());
     assert_eq!(realignment.position, 5);
 }
 
@@ -271,6 +271,7 @@ fn equal_payloads_of_a_new_history_get_the_later_sequences() {
     let upstream = UpstreamEntries {
         entries: (1..=5).map(entry).collect(),
         last_sequence: 5,
+        ..UpstreamEntries::default()
     };
     let copied = [1, 2, 3, 1, 2]
         .into_iter()

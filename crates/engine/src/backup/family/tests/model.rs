@@ -57,6 +57,7 @@ impl Upstream {
         UpstreamEntries {
             entries: entries.collect(),
             last_sequence: self.last_sequence,
+            ..UpstreamEntries::default()
         }
     }
 
