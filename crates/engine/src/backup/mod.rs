@@ -16,6 +16,7 @@ mod tally;
 // What they share.
 mod account_progress;
 mod blocking;
+mod catch_up;
 mod delete_stream;
 mod error;
 mod family;

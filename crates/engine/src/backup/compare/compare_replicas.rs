@@ -11,10 +11,10 @@ use lifeboat_wait::{Probe, pause_for, until};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use super::catch_up::CatchUp;
 use super::compare_archives::ArchiveComparison;
 use super::missing_messages::MissingMessages;
 use crate::backup::blocking::{ChunkReader, join};
+use crate::backup::catch_up::CatchUp;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{SnapshotOptions, StreamInfo, read_messages};

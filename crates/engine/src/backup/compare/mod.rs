@@ -4,7 +4,6 @@
 //! has expired, or was acknowledged or evicted.
 
 mod acknowledgements;
-pub(super) mod catch_up;
 mod compare_archives;
 pub(super) mod compare_replicas;
 mod link_guard;

@@ -20,7 +20,7 @@ mod tests;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::compare::catch_up::FollowerHealth;
+use super::catch_up::FollowerHealth;
 use lifeboat_archive::internal::Sequences;
 
 pub(super) use link::{CopyLink, LinkedUpstream};

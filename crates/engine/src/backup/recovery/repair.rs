@@ -11,7 +11,7 @@ use super::limits::find_lowered;
 use super::member::Member;
 use super::request::{LossSource, RecoveryRequest};
 use crate::backup::blocking::run_blocking;
-use crate::backup::compare::catch_up::FollowerHealth;
+use crate::backup::catch_up::FollowerHealth;
 use crate::backup::error::Result;
 use crate::backup::family::{CopyLink, Family, LinkedUpstream};
 use crate::backup::newer::{Merge, MergeRequest, Merged};
