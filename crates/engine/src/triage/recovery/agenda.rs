@@ -154,6 +154,7 @@ fn find_work(triage: &Triage, stream: &StreamTriage, journal: &Journal) -> Optio
             continued_sources(stream, record).map_or(StreamTask::Count, repair)
         }
         (None, _) => match &stream.evidence.remedy {
+            Remedy::Backups if lacks_only_withdrawn(triage, &label, record) => return None,
             Remedy::Backups => repair(StreamSources::Backups(unused_backups(stream, record)?)),
             Remedy::Continuation => repair(
                 unused_backups(stream, None).map_or(StreamSources::Itself, StreamSources::Backups),
@@ -174,6 +175,19 @@ fn find_work(triage: &Triage, stream: &StreamTriage, journal: &Journal) -> Optio
         },
     };
     Some(StreamWork { label, task })
+}
+
+/// A backup from before the repair of a copy still has the messages that the copy has taken again under other sequences.
+fn lacks_only_withdrawn(triage: &Triage, label: &str, record: Option<&StreamRecord>) -> bool {
+    let accidents = triage
+        .accidents
+        .iter()
+        .filter(|accident| accident.stream == label);
+    let lost: Option<u64> = accidents
+        .map(|accident| accident.figure.map(Figure::messages))
+        .sum();
+    lost.zip(record)
+        .is_some_and(|(lost, record)| (1..=record.withdrawn).contains(&lost))
 }
 
 fn unused_backups(
