@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::connection::Connection;
 use super::error::RequestError;
 use super::gather::Broadcast;
+use super::successor::limit_reconnects;
 use super::versions::SERVER_PING;
 use lifeboat_archive::internal::model::accident::{Client, Operation, Request};
 use lifeboat_archive::internal::model::{Retention, parse_time_ns};
@@ -177,7 +178,9 @@ impl Connection {
         self.check_leaves().await?;
         let settings = self.settings();
         let options = settings.options().await?.subscription_capacity(MAX_WAITING);
-        let connection = Self::open_at(settings, &settings.addresses()?, options).await?;
+        let addresses = settings.addresses()?;
+        let options = limit_reconnects(options, addresses.len());
+        let connection = Self::open_at(settings, &addresses, options).await?;
         let messages = connection.client().subscribe(AUDIT).await;
         let messages = messages.map_err(RequestError::disconnected(AUDIT))?;
         let flushed = connection.client().flush().await;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use async_nats::ServerAddr;
+use async_nats::{ConnectOptions, ServerAddr};
 use futures_util::future::BoxFuture;
 
 use super::connection::Connection;
@@ -108,18 +108,25 @@ impl Connection {
     }
 }
 
+/// Makes a connection try each of its `servers` at once, then wait longer each time, and end at last.
+pub(super) fn limit_reconnects(options: ConnectOptions, servers: usize) -> ConnectOptions {
+    options
+        .max_reconnects(servers + MAX_RECONNECTS)
+        .reconnect_delay_callback(move |attempts| match attempts.saturating_sub(servers) {
+            0 => Duration::ZERO,
+            later => (FIRST_DELAY * (1 << later.min(8))).min(MAX_DELAY),
+        })
+}
+
 async fn open_limited(
     settings: &ConnectSettings,
     addresses: &[ServerAddr],
     earlier: Option<Connection>,
 ) -> Result<Connection> {
-    let servers = addresses.len();
-    let options = (settings.options().await?.retain_servers_order())
-        .max_reconnects(servers + MAX_RECONNECTS)
-        .reconnect_delay_callback(move |attempts| match attempts.saturating_sub(servers) {
-            0 => Duration::ZERO,
-            later => (FIRST_DELAY * (1 << later.min(8))).min(MAX_DELAY),
-        });
+    let options = limit_reconnects(
+        settings.options().await?.retain_servers_order(),
+        addresses.len(),
+    );
     let connection = Connection::open_at(settings, addresses, options).await?;
     if let Some(earlier) = earlier {
         let memories = earlier.cache().memories.lock();
