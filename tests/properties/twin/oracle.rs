@@ -140,11 +140,13 @@ impl Evidence<'_> {
         let mut found: Vec<_> = gone
             .map(|live| format!("message {} is gone", live.describe()))
             .collect();
-        let gone = self
-            .copy_before
-            .messages
-            .iter()
-            .filter(|live| !self.copy_after.messages.contains(live));
+        let mut gone = self.copy_after.lacks_content_of(&self.copy_before);
+        // Only a copy that the repair has replaced can have its messages under other sequences.
+        if !self.output.contains("is saved and replaced too") {
+            gone = self.copy_before.messages.iter().collect();
+            gone.retain(|live| !self.copy_after.messages.contains(live));
+        }
+        let gone = gone.into_iter();
         found.extend(gone.map(|live| format!("message {} of the copy is gone", live.describe())));
         found
     }

@@ -124,7 +124,7 @@ impl Run<'_> {
             story,
             exit: repair.code.unwrap_or(-1),
             output: &output,
-            copy_after: Sight::of(&mut self.victim, COPY).await,
+            copy_after: Sight::of_copy(&mut self.victim, COPY, &copy_before).await,
             deliveries: drain_all(&mut self.victim, stream, &after).await,
             twin_deliveries: drain_all(&mut self.twin, stream, &twin).await,
             has_diverged: self.has_diverged,

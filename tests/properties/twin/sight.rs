@@ -13,6 +13,7 @@ pub(crate) use super::story::{kind_of, operation};
 
 /// Queues remove acknowledged messages after they have responded.
 const BACKGROUND_WORK: Duration = Duration::from_millis(5);
+const COPIED_WITHIN: Duration = Duration::from_secs(20);
 const DRAINED_WITHIN: Duration = Duration::from_secs(3);
 /// While a consumer is drained, it repeats its open deliveries after this time.
 const SHORT_ACK_WAIT_NS: u64 = 100_000_000;
@@ -112,6 +113,32 @@ impl Sight {
             config: without_own_metadata(&info["config"]),
             messages,
             consumers,
+        }
+    }
+
+    /// Returns the messages of an earlier sight whose subject and payload this one has less often.
+    pub(super) fn lacks_content_of<'a>(&self, earlier: &'a Self) -> Vec<&'a Stored> {
+        let mut lacking: Vec<_> = earlier.messages.iter().collect();
+        for message in &self.messages {
+            if let Some(index) = lacking
+                .iter()
+                .position(|other| other.content() == message.content())
+            {
+                lacking.remove(index);
+            }
+        }
+        lacking
+    }
+
+    /// Gives a copy the time to take the messages of an earlier sight from its upstream again.
+    pub(super) async fn of_copy(player: &mut Player, stream: &str, earlier: &Self) -> Self {
+        let began = Instant::now();
+        loop {
+            let sight = Self::of(player, stream).await;
+            if sight.lacks_content_of(earlier).is_empty() || began.elapsed() > COPIED_WITHIN {
+                return sight;
+            }
+            pause_for(BACKGROUND_WORK * 20).await;
         }
     }
 
