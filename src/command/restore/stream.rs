@@ -180,7 +180,7 @@ async fn count(
         // The plan has read the copies.
         Some(gathered) => {
             counter
-                .count_restore(summary, gathered, Relatives::Upstreams)
+                .count_restore(summary, gathered, Relatives::UpstreamsAndMirrors)
                 .await
         }
         None => {

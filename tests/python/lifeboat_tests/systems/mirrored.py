@@ -86,9 +86,10 @@ async def stream_that_sources_it_is_named(path: Path) -> None:
         await shop.create("ORDERS")
         await shop.create("ALL", sources=[{"name": "ORDERS"}])
         await shop.wait_for("ALL", await publish(shop, "ORDERS", 20))
-        await servers.expect(0, f"backup stream ORDERS b {SHOP}")
+        await servers.expect(0, f"backup account b {SHOP}")
         await shop.api("STREAM.PURGE.ORDERS")
-        restore = f"lifeboat restore stream b {KEEP_NEWER} --allow harmed-copies {SHOP}"
+        restore = f"lifeboat restore account b {KEEP_NEWER} {SHOP}"
+        restore += " --include ORDERS --allow harmed-copies"
         assert "ORDERS was not compared with ALL" in (await servers.run(restore)).stdout
 
 

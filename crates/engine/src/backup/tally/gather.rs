@@ -143,11 +143,13 @@ impl Sources<'_> {
             window_ns: end_ns.map_or(0, |end_ns| end_ns.saturating_add(1))..=self.request.began_ns,
         };
 
-        if self.request.relatives == Relatives::All {
+        if self.request.relatives != Relatives::Upstreams {
             for mirror in family.mirrors() {
                 self.add_relative(mirror).await?;
             }
             self.add_damaged_sequences_to_mirrors();
+        }
+        if self.request.relatives == Relatives::All {
             self.uncompared
                 .extend(family.sourcing_streams().map(|name| {
                     format!(

@@ -49,6 +49,8 @@ pub enum Beginning {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Relatives {
     All,
+    /// The sources include what its copies had after the backup. A mirror can still have what a salvage lacks.
+    UpstreamsAndMirrors,
     /// The sources include what its copies had.
     Upstreams,
 }
