@@ -40,6 +40,8 @@ pub(super) struct UpstreamEntries {
     pub(super) withdrawn: Sequences,
     /// Whether it has sources, so that it can have stored one message at different times.
     pub(super) is_aggregate: bool,
+    /// The last message that is a rollup, if the copy allows none.
+    pub(super) last_rejected_rollup: Option<u64>,
 }
 
 impl UpstreamEntries {

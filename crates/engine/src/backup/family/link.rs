@@ -10,6 +10,7 @@ use crate::backup::undo::content::Content;
 use crate::backup::undo::digest;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
 use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::model::continuity::Rules;
 use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
 use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::MessageFilter;
@@ -28,6 +29,7 @@ pub(crate) struct CopyLink {
     keeps_subjects: bool,
     /// Whether no limit removes messages of the copy.
     keeps_everything: bool,
+    allows_rollups: bool,
 }
 
 /// A link, with what its upstream has.
@@ -69,6 +71,7 @@ impl CopyLink {
                 selection: selection_of(link),
                 keeps_subjects: !has_transform && !changes_subjects(link),
                 keeps_everything: !has_limits,
+                allows_rollups: Rules::from_config(config).allows_rollups,
             })
         });
         links.collect()
@@ -119,8 +122,12 @@ impl CopyLink {
 
     fn read_upstream(&self, upstream: &StreamBackup) -> Result<UpstreamEntries> {
         let mut entries = Vec::new();
+        let mut last_rejected_rollup = None;
         Content::of(upstream).for_each(|message| {
             if self.selection.matches(message) {
+                if !self.allows_rollups && message.header("Nats-Rollup").is_some() {
+                    last_rejected_rollup = Some(message.sequence);
+                }
                 entries.push(Entry {
                     sequence: message.sequence,
                     time_ns: message.time_ns,
@@ -132,6 +139,7 @@ impl CopyLink {
             entries,
             last_sequence: upstream.last_sequence(),
             withdrawn: Sequences::new(),
+            last_rejected_rollup,
             is_aggregate: upstream
                 .config()
                 .is_ok_and(|config| StreamConfig::of(config).has_sources()),
@@ -187,6 +195,11 @@ impl LinkedUpstream {
             CopyKind::Mirror => Realignment::of_mirror(content, &self.entries),
             CopyKind::Source => Realignment::of_source(content, &self.entries),
         })
+    }
+
+    /// Whether a copy that continues after this sequence reaches a rollup that it does not allow.
+    pub(crate) fn has_rejected_rollup_after(&self, position: u64) -> bool {
+        self.entries.last_rejected_rollup > Some(position)
     }
 
     pub(crate) fn last_sequence(&self) -> u64 {

@@ -21,6 +21,8 @@ pub(crate) struct RealignmentReport {
     pub(crate) rejected: u64,
     /// The messages of a mirror that leave, although its upstream lacks them.
     pub(crate) only_copies: u64,
+    /// Whether it copies messages again from an upstream in which it has yet to pass a rollup that it does not allow.
+    pub(crate) awaits_rejected_rollup: bool,
 }
 
 /// The backup from which the merge has begun ends at `saved_end`. The `placement` has the messages of the replaced stream.
@@ -51,6 +53,8 @@ pub(super) fn realign(
         report.copied_again += realignment.copied_again.intersection_len(&running);
         report.withdrawn |= placement.originals_of(&withdrawn);
         report.rejected += (withdrawn - &running).len();
+        report.awaits_rejected_rollup |= !realignment.copied_again.is_disjoint(&running)
+            && upstream.has_rejected_rollup_after(realignment.position);
         let changed = realignment.changed_messages();
         report.is_needed |= !changed.is_disjoint(&running);
         if upstream.link.is_mirror() {

@@ -21,6 +21,8 @@ use lifeboat_archive::internal::model::{Origin, SubjectPattern, upstream_configs
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
+/// The API level of 2.14. Before it, a mirror or source stops for good at a rollup that it does not allow.
+const COPIED_ROLLUPS_SINCE_LEVEL: u64 = 4;
 
 /// The state of an account before a restore.
 #[derive(Debug)]
@@ -88,6 +90,11 @@ impl TargetAccount {
 
     pub(crate) fn stream(&self, name: &str) -> Option<&StreamInfo> {
         self.streams.infos.iter().find(|info| info.name() == name)
+    }
+
+    /// Whether copies on these servers get past a rollup only if they allow rollups.
+    pub(crate) fn stops_copies_at_rollups(&self) -> bool {
+        self.totals.api.level < COPIED_ROLLUPS_SINCE_LEVEL
     }
 
     /// Whether sources notice a restored upstream on these servers.

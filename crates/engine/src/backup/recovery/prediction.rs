@@ -7,6 +7,7 @@ use super::member::Member;
 use crate::backup::error::Result;
 use crate::backup::newer::{MergeReport, Merged};
 use crate::backup::overrides::Overrides;
+use crate::backup::undo::refusal;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::time_text;
@@ -32,6 +33,12 @@ impl Member<'_> {
                 )],
                 ..Forecast::unchanged(&self.stream.label)
             });
+        }
+        if realignment.awaits_rejected_rollup && self.target.stops_copies_at_rollups() {
+            return Err(refusal(
+                &self.stream.name,
+                "it has to copy messages again, but these servers would stop it at a rollup of its upstream; set allow_rollup_hdrs in it if that rollup may remove its messages too, or upgrade to nats-server 2.14",
+            ));
         }
         let returned = report.map_or(
             merged.backup.scan.live.len(),
