@@ -25,9 +25,7 @@ use crate::report::recovery_plan::PlanReport;
 use crate::ui;
 use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
 use lifeboat_archive::internal::model::{count, list_names};
-use lifeboat_engine::internal::backup::{
-    AccountTally, Change, IfExists, RecoveryProgress, RestoreSummary,
-};
+use lifeboat_engine::internal::backup::{AccountTally, Change, IfExists, RecoveryProgress};
 use lifeboat_engine::internal::triage::recovery::{RepairState, StreamWork};
 use lifeboat_engine::internal::triage::{StreamTriage, Triage};
 use planning::Plan;
@@ -305,11 +303,11 @@ impl RecoveryProgress for JournalWriter<'_> {
         self.report.saved_directory(label)
     }
 
-    fn restored(&self, label: &str, summary: &RestoreSummary) {
+    fn restored(&self, label: &str, withdrawn: u64) {
         let mut file = self.file.lock();
         let record = file.journal.streams.entry(label.to_owned()).or_default();
         record.state = RepairState::Restored;
-        record.withdrawn = summary.withdrawn.len();
+        record.withdrawn = withdrawn;
         // The next run would find the stream healthy, and only leave out its count.
         if let Err(failure) = file.save() {
             ui::status(&format!("warning: {failure}"));

@@ -61,8 +61,7 @@ pub struct RestoreSummary {
     /// How long the restore took.
     pub elapsed: Duration,
     /// The sequences that a repaired mirror or source has given up, because it has their messages twice or copies them again.
-    #[doc(hidden)]
-    pub withdrawn: Sequences,
+    pub(crate) withdrawn: Sequences,
 }
 
 impl RestoreSummary {

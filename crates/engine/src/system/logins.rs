@@ -191,7 +191,7 @@ impl Logins {
     pub(crate) fn sources(&self) -> BTreeSet<LoginSource> {
         self.candidates
             .iter()
-            .filter_map(|one| one.source.clone())
+            .filter_map(|candidate| candidate.source.clone())
             .collect()
     }
 
@@ -207,7 +207,7 @@ impl Logins {
         let contexts = self
             .candidates
             .iter()
-            .filter(|one| context_of(one.source.as_ref()).is_some());
+            .filter(|candidate| context_of(candidate.source.as_ref()).is_some());
         contexts.filter_map(|one| Some((one.claimed.as_ref()?, &one.label)))
     }
 

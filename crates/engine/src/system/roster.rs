@@ -169,7 +169,7 @@ impl Roster {
             entry.login = sessions
                 .by_account
                 .get(&id)
-                .and_then(|one| one.source.clone());
+                .and_then(|session| session.source.clone());
             let denial = sessions.describe_denial(&id, &entry.name);
             roster.record.notes.extend(denial);
             entry.imports.extend(imports.streams_of(&id));

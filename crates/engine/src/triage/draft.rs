@@ -38,20 +38,20 @@ impl NextTriage {
         directories.flat_map(|directory| option_words("--backups", directory))
     }
 
-    pub(super) fn dismissal_words(&self, commands: Commands<'_>) -> Vec<String> {
+    /// Returns the options of that triage, except for the lost servers.
+    pub(super) fn words(&self, commands: Commands<'_>) -> Vec<String> {
         let given = commands.options.dismissed.iter().map(glob::Pattern::as_str);
         let patterns = given.chain(self.dismissals.iter().map(String::as_str));
-        patterns
-            .flat_map(|pattern| option_words("--accept", pattern))
-            .collect()
+        let mut words = commands.shared_words();
+        words.extend_from_slice(&commands.options.triage_words);
+        words.extend(self.backup_words());
+        words.extend(patterns.flat_map(|pattern| option_words("--accept", pattern)));
+        words
     }
 
     fn invocation(&self, commands: Commands<'_>) -> Invocation {
         let options = commands.options;
-        let mut words = commands.shared_words();
-        words.extend_from_slice(&options.triage_words);
-        words.extend(self.backup_words());
-        words.extend(self.dismissal_words(commands));
+        let mut words = self.words(commands);
         if !self.has_replaced_servers {
             words.extend(
                 options

@@ -22,10 +22,7 @@ impl Draft<'_> {
     pub(super) fn repair_streams(&mut self, keys: &[StreamKey]) {
         let commands = self.commands;
         let keys: Vec<_> = keys.iter().collect();
-        let mut words = commands.shared_words();
-        words.extend_from_slice(&commands.options.triage_words);
-        words.extend(self.next.backup_words());
-        words.extend(self.next.dismissal_words(commands));
+        let mut words = self.next.words(commands);
         let mut backups = keys
             .iter()
             .filter_map(|key| self.findings[*key].evidence.as_ref());

@@ -35,8 +35,8 @@ const PLAN_LIFETIME: Duration = Duration::from_secs(10);
 pub trait RecoveryProgress: Sync {
     /// Returns the directory in which a stream is saved before its replacement.
     fn saved_directory(&self, label: &str) -> PathBuf;
-    /// Reports that the restore of a stream has succeeded.
-    fn restored(&self, _label: &str, _summary: &RestoreSummary) {}
+    /// Reports that the restore of a stream has succeeded, and how many messages a copy has given up to have each once.
+    fn restored(&self, _label: &str, _withdrawn: u64) {}
     /// Returns what shows the progress of the restores.
     fn transfer(&self) -> &dyn Progress {
         &()
@@ -180,7 +180,8 @@ impl Attempt<'_, '_> {
             self.stop.clone(),
         )
         .await?;
-        self.progress.restored(&repair.label, &summary);
+        self.progress
+            .restored(&repair.label, summary.withdrawn.len());
         Ok(summary)
     }
 

@@ -188,7 +188,7 @@ proptest! {
         let (scenes, copy) = play(reader, &stories);
         for scene in &scenes {
             let known = [scene.backup.numbers(), scene.running.numbers(), copy.numbers(&scene.running)].concat();
-            let expected = Vec::from_iter(BTreeSet::from_iter(known));
+            let expected: Vec<_> = BTreeSet::from_iter(known).into_iter().collect();
             prop_assert_eq!(repair_upstream(scene, &copy).numbers(), expected);
         }
     }
