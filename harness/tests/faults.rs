@@ -226,10 +226,20 @@ mod needs_containers {
         node.limit_memory(Some(48 << 20)).await.unwrap();
         // The server cannot free memory by writing this stream to disk.
         let payload = "x".repeat(256 << 10);
-        for _ in 0..256 {
-            let _response = client.request("M.a", payload.clone().into()).await;
-        }
-        let status = node.wait_exit(TIMEOUT).await.unwrap();
+        // Publishes fail during an election, so only those that are stored count.
+        let mut stored = 0;
+        let fill = async {
+            while stored < 512 {
+                let response = client.request("M.a", payload.clone().into()).await;
+                stored +=
+                    u32::from(response.is_ok_and(|ack| !ack.payload.starts_with(b"{\"error")));
+            }
+            std::future::pending().await
+        };
+        let status = tokio::select! {
+            status = node.wait_exit(TIMEOUT) => status.unwrap(),
+            never = fill => never,
+        };
         assert!(status.contains("out of memory"), "{status}");
         assert_eq!(node.state().unwrap(), NodeState::Stopped);
         node.limit_memory(None).await.unwrap();
