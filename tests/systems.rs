@@ -606,6 +606,7 @@ cases! {
     #[ignore = "slow"]
     source_that_has_skipped_messages_gets_them,
     purged_copy_gets_all_messages_of_its_upstream,
+    source_that_is_copied_from_its_start_keeps_its_settings,
     known_gap_gives_12_and_a_dry_run_changes_nothing,
     lowered_limit_returns_and_a_later_edit_stays,
     two_purges_are_undone_by_one_plan,

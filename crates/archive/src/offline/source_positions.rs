@@ -1,7 +1,7 @@
 //! How far a stream has copied its sources. Servers find that in the newest message of each source. If it was
 //! acknowledged, purged or has expired, no archive has the position, so it is saved in a file beside the archive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,11 @@ const VERSION: u32 = 1;
 
 /// The last sequence that a stream has copied from each of its sources.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SourcePositions(BTreeMap<String, u64>);
+pub struct SourcePositions {
+    sequences: BTreeMap<String, u64>,
+    /// The sources that a repair has set back to their start. They are never saved.
+    rewound: BTreeSet<String>,
+}
 
 #[derive(Serialize, Deserialize)]
 struct Document {
@@ -55,12 +59,22 @@ impl SourcePositions {
     /// Records that a source was copied at least up to a sequence. Zero means that it was behind by an unknown
     /// number of messages.
     pub fn insert(&mut self, source: &Value, sequence: u64) {
-        self.0.insert(Self::key(source), sequence);
+        self.sequences.insert(Self::key(source), sequence);
+    }
+
+    /// Records that the stream has given up all messages of a source in order to copy them again.
+    pub fn rewind(&mut self, source: &Value) {
+        self.insert(source, 0);
+        self.rewound.insert(Self::key(source));
+    }
+
+    pub(super) fn is_rewound(&self, source: &Value) -> bool {
+        self.rewound.contains(&Self::key(source))
     }
 
     /// Returns the position of a source, if it was recorded.
     pub fn get(&self, source: &Value) -> Option<u64> {
-        self.0.get(&Self::key(source)).copied()
+        self.sequences.get(&Self::key(source)).copied()
     }
 
     /// Reads the positions in the directory of a backup.
@@ -70,7 +84,10 @@ impl SourcePositions {
             Err(error) if error.is_not_found() => return Ok(Self::default()),
             read => read?.0,
         };
-        let positions = Self(document.positions);
+        let positions = Self {
+            sequences: document.positions,
+            ..Self::default()
+        };
         if positions.digest() != document.sha256 {
             let error = serde::de::Error::custom("its positions differ from their SHA-256");
             return Err(DocumentError::Invalid(error));
@@ -83,19 +100,19 @@ impl SourcePositions {
     /// # Errors
     /// Fails if the file can't be written.
     pub fn write(&self, staging: &Staging) -> Result<()> {
-        if self.0.is_empty() {
+        if self.sequences.is_empty() {
             return Ok(());
         }
         let document = Document {
             version: VERSION,
-            positions: self.0.clone(),
+            positions: self.sequences.clone(),
             sha256: self.digest(),
         };
         staging.write_json(SOURCES_FILE, &document).map(drop)
     }
 
     fn digest(&self) -> String {
-        let lines = self.0.iter();
+        let lines = self.sequences.iter();
         let lines = lines.map(|(key, sequence)| format!("{key} {sequence}\n"));
         sha256(lines.collect::<String>().as_bytes())
     }

@@ -103,6 +103,7 @@ impl SourceResumption {
             let counted = newest.filter(|_| is_only_input && scan.state.is_some());
             let counted = counted.map(|newest| newest.upstream_sequence.saturating_add(removed));
             match (recorded.get(source).or(counted), newest) {
+                (Some(0), None) if recorded.is_rewound(source) => resumption.rewind(source),
                 (Some(0), None) => resumption.restart(source),
                 (Some(0) | None, Some(_)) => resumption.announce(source, removed),
                 (Some(position), _) => {
@@ -176,7 +177,8 @@ impl SourceResumption {
             return;
         };
         for source in sources_mut(config) {
-            if self.starts.contains_key(&SourcePositions::key(source)) {
+            // A source that begins with the first message has to keep the earlier ones too.
+            if self.starts.get(&SourcePositions::key(source)) > Some(&1) {
                 source["opt_start_time"] = Value::from(time);
                 self.notes.push(format!(
                     "source {} gets opt_start_time {time}, so that the messages that the stream has removed are not \
@@ -213,10 +215,14 @@ impl SourceResumption {
     }
 
     /// Keeps servers from continuing at the time of the stream's last message, which would skip the backlog.
-    fn restart(&mut self, source: &Value) {
+    fn rewind(&mut self, source: &Value) {
         if source["opt_start_seq"].as_u64().unwrap_or(0) == 0 {
             self.starts.insert(SourcePositions::key(source), 1);
         }
+    }
+
+    fn restart(&mut self, source: &Value) {
+        self.rewind(source);
         self.add_repeat(format!(
             "source {} is copied again from its start: the stream was behind it during the backup, and has none of \
              its messages that shows how far",

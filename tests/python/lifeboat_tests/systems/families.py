@@ -187,6 +187,27 @@ async def purged_copy_gets_all_messages_of_its_upstream(path: Path) -> None:
         await expect_family(servers, shop, payloads, "COPY", "ALL")
 
 
+async def source_that_is_copied_from_its_start_keeps_its_settings(path: Path) -> None:
+    """The backup of ALL has no message of ORDERS."""
+    async with shop_servers(path, NEWEST) as servers:
+        shop = await start(servers)
+        await shop.create("RETURNS")
+        sources = [{"name": "ORDERS"}, {"name": "RETURNS"}]
+        await create_family(shop, {"ALL": {"sources": sources}})
+        payloads = await publish(shop, "RETURNS", 5)
+        await shop.wait_for("ALL", payloads)
+        await back_up(servers)
+        payloads += await publish_to_all(shop, 4, "ALL")
+        await shop.api("STREAM.PURGE.ALL")
+        payloads += await publish_to_all(shop, 2, "ALL")
+        config = (await shop.api("STREAM.INFO.ALL"))["config"]
+
+        await recover(servers, 0, "shop/ALL copies 2 messages again")
+        await shop.wait_for("ALL", payloads)
+        assert await shop.read("ALL") == payloads
+        assert (await shop.api("STREAM.INFO.ALL"))["config"] == config
+
+
 async def known_gap_gives_12_and_a_dry_run_changes_nothing(path: Path) -> None:
     async with shop_servers(path, NEWEST) as servers:
         shop = await start(servers)

@@ -71,7 +71,11 @@ pub(super) fn realign(
         let position = realignment
             .position
             .max(if is_valid { recorded } else { 0 });
-        positions.insert(&upstream.link.config, position);
+        if position == 0 && unremoved.len() == last_sequence {
+            positions.rewind(&upstream.link.config);
+        } else {
+            positions.insert(&upstream.link.config, position);
+        }
     }
 
     let removed = &backup.scan.live - &kept;
