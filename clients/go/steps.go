@@ -191,6 +191,12 @@ func (d *Drill) Send(subject string, payload string, orders int, options ...Send
 
 // DriveOptions are the optional fields of [Drill.Drive].
 type DriveOptions struct {
+	// Run the command once for each order, at this interval, without waiting for the
+	// earlier ones [default: once for all].
+	Every time.Duration `step:"every"`
+	// Whether the drill is inconclusive if the service refuses an order although it is
+	// ready.
+	AcceptsAll bool `step:"accepts_all"`
 	// Time limit [default: 60s].
 	Within time.Duration `step:"within"`
 }
@@ -209,10 +215,41 @@ func (d *Drill) Drive(command string, orders int, options ...DriveOptions) {
 	d.run("drive", Fields{"command": command, "orders": orders}, options)
 }
 
+// EachCallOptions are the optional fields of [Drill.EachCall].
+type EachCallOptions struct {
+	// Subject of a stream.
+	Subject string `step:"subject"`
+	// Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+	Payload string `step:"payload"`
+	// Command for `sh -c` that places an order, and prints its ID.
+	Command string `step:"command"`
+	// Application whose calls the fault hits [default: the first one].
+	App string `step:"app"`
+}
+
+// EachCall runs the step "each_call". Place one order at a time, and let a fault hit
+// its next call to a dependency, until an order meets no fault.
+//
+// Place the orders with `subject` and `payload`, as `send` does, or with `command`, as
+// `drive` does. `slow-job` begins no further call after 20 seconds.
+//
+// fault: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call` or
+// `slow-job`. One of "lost-publish", "lost-acknowledgement", "lost-delivery",
+// "lost-worker-acknowledgement", "delay", "disconnect", "killed-leader",
+// "rolling-restart", "full-restart", "lost-disk", "crash-after-delivery",
+// "crash-before-call", "crash-after-call", "crash-after-publish",
+// "crash-before-acknowledgement", "crash-after-acknowledgement", "deployment",
+// "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer",
+// "failed-call", "dependency-outage", "malformed-message", "rejected-publish".
+func (d *Drill) EachCall(fault string, options ...EachCallOptions) {
+	d.t.Helper()
+	d.run("each_call", Fields{"fault": fault}, options)
+}
+
 // WaitConsumedOptions are the optional fields of [Drill.WaitConsumed].
 type WaitConsumedOptions struct {
-	// Time without progress after which the workers have stalled [default: 35s, and longer
-	// than `ack_wait`].
+	// Time without progress after which the workers have stalled [default: 35s, or as long
+	// as their traffic needs].
 	Idle time.Duration `step:"idle"`
 	// Time limit for workers that make progress [default: 5m].
 	Within time.Duration `step:"within"`
@@ -322,7 +359,9 @@ type BeginFaultOptions struct {
 	// Which call to a dependency the fault hits, counted from the next delivery (1 to
 	// 1000) [default: 1].
 	Call int `step:"call"`
-	// Length of an `outage` [default: 3m].
+	// Dependency of a `dependency-outage` [default: the one of the next call].
+	Dependency string `step:"dependency"`
+	// Length of an `outage` or a `dependency-outage` [default: 3m, or 3s].
 	Duration time.Duration `step:"for"`
 }
 
@@ -337,7 +376,8 @@ type BeginFaultOptions struct {
 // "rolling-restart", "full-restart", "lost-disk", "crash-after-delivery",
 // "crash-before-call", "crash-after-call", "crash-after-publish",
 // "crash-before-acknowledgement", "crash-after-acknowledgement", "deployment",
-// "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer".
+// "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer",
+// "failed-call", "dependency-outage", "malformed-message", "rejected-publish".
 func (d *Drill) BeginFault(fault string, options ...BeginFaultOptions) {
 	d.t.Helper()
 	d.run("begin_fault", Fields{"fault": fault}, options)

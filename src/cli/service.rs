@@ -44,7 +44,7 @@ pub(crate) struct DrillService {
     #[arg(long, value_name = "PATH")]
     pub definitions: Vec<PathBuf>,
     /// Try only these faults, separated by commas [default: all but outage and deleted-consumer]
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = faults(), alias = "faults")]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = faults())]
     pub fault: Vec<ServiceDrill>,
     /// Length of the fault outage
     #[arg(long, value_name = "DURATION", default_value = "3m", value_parser = duration)]
@@ -61,7 +61,7 @@ pub(crate) struct DrillService {
     /// Accept the service's own login from every user of this machine, as for a container that does not run as root
     #[arg(long)]
     pub allow_other_users: bool,
-    /// Time without progress after which your service has stalled [default: 35s, and longer than ack_wait]
+    /// Time without progress after which your service has stalled [default: 35s, or as long as its traffic needs]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub idle: Option<Duration>,
     /// Number of servers
@@ -73,7 +73,7 @@ pub(crate) struct DrillService {
     #[arg(long, short, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: Option<u8>,
     /// New or empty directory for the drills, their runs and the reports [default: a new one in lifeboat-runs]
-    #[arg(long, value_name = "DIR", alias = "artifacts")]
+    #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Print the result as JSON
     #[arg(long)]
@@ -86,8 +86,13 @@ pub(crate) struct DrillService {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[expect(
+    clippy::enum_variant_names,
+    reason = "they are the names of the guarantees"
+)]
 pub(crate) enum Delivery {
     AtLeastOnce,
+    AtMostOnce,
     ExactlyOnce,
 }
 

@@ -4,12 +4,13 @@ use maud::html;
 
 use super::document::{Document, badge, table};
 use super::story;
-use crate::report::service::{COLUMNS, answer, cells, explain, gaps};
+use crate::report::service::{COLUMNS, TEXT_COLUMNS, answer, cells, explain, gaps};
+use crate::report::service_calls;
 use crate::service::{ServiceResults, Verdict};
 
 pub(crate) fn service_html(results: &ServiceResults) -> String {
     let answer = answer(results);
-    let is_number = |column: usize| column >= 2;
+    let is_number = |column: usize| column >= TEXT_COLUMNS;
     let header = html! { @for (column, name) in COLUMNS.iter().enumerate() { th .right[is_number(column)] { (name) } } };
     let rows = html! {
         @for row in &results.rows {
@@ -20,6 +21,13 @@ pub(crate) fn service_html(results: &ServiceResults) -> String {
             }
         }
     };
+    let calls = results.calls();
+    let call_header = html! { @for (column, name) in service_calls::header(&calls).iter().enumerate() { th .right[is_number(column)] { (name) } } };
+    let call_rows = html! {
+        @for row in service_calls::rows(&calls) {
+            tr { @for (column, cell) in row.iter().enumerate() { td .right[is_number(column)] { (cell) } } }
+        }
+    };
     let document = Document {
         title: "Drills of a service",
         summary: &answer,
@@ -27,16 +35,28 @@ pub(crate) fn service_html(results: &ServiceResults) -> String {
             p .kind { "Lifeboat" }
             h1 { "Drills of a service" }
             p .result { (badge(results.result())) " " (answer) }
+            p .detail {
+                "The service has to do each order " (results.guarantee.to_string().replace('-', " ")) ". "
+                a href="none.toml" { "The first drill" } " has its commands."
+            }
         },
         body: html! {
             (table(&header, &rows))
             @for gap in gaps(results) { p .muted { (gap) } }
+            @if !calls.rows.is_empty() {
+                h2 { "Faults that hit each call" }
+                (table(&call_header, &call_rows))
+            }
             @for row in &results.rows {
                 @if let Some(explanation) = explain(row) {
                     h2 { (row.drill.name()) }
                     p .detail { (explanation.cause) "." }
                     @if let Some(story) = explanation.story { (story::diagram(story)) }
-                    p .muted { "The report of this run and the output of the service are in " code { (row.run.artifacts.display()) } "." }
+                    @let run = row.run.artifacts.strip_prefix(&results.directory).unwrap_or(&row.run.artifacts).display();
+                    p .muted {
+                        "See the " a href={ (run) "/report.html" } { "report of this run" }
+                        " and the " a href={ (run) "/commands/app-service.log" } { "output of the service" } "."
+                    }
                 }
             }
         },

@@ -65,9 +65,11 @@ fn mark(moment: &Moment, from: usize, to: usize, y: usize) -> Markup {
     } else {
         to + ARROW_HEAD
     };
+    // The story has no response of a dependency but its failure.
+    let is_failure = moment.from == Party::Dependency;
     html! {
-        line .arrow x1=(from) x2=(base) y1=(y) y2=(y) {}
-        polygon .arrow points=(format!("{to},{y} {base},{} {base},{}", y - 4, y + 4)) {}
+        line .arrow .failure[is_failure] x1=(from) x2=(base) y1=(y) y2=(y) {}
+        polygon .arrow .failure[is_failure] points=(format!("{to},{y} {base},{} {base},{}", y - 4, y + 4)) {}
     }
 }
 

@@ -68,6 +68,12 @@ fn test_case(run: &Run) -> TestCase {
                 vec![String::from("\nConsequences:")],
             ]
             .concat();
+        } else if let Some(story) = run
+            .delivery
+            .as_ref()
+            .and_then(|delivery| delivery.story.as_ref())
+        {
+            message = format!("{message}: {}", story.cause);
         }
         lines.extend(
             run.report

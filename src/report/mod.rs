@@ -33,6 +33,7 @@ mod salvage;
 mod saved;
 mod servers;
 pub(crate) mod service;
+pub(crate) mod service_calls;
 mod skipped;
 mod system;
 pub(crate) mod tally;

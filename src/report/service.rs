@@ -3,19 +3,23 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use comfy_table::{ContentArrangement, Table};
+use comfy_table::{ContentArrangement, Row, Table};
 use lifeboat_archive::internal::model::count;
 use serde_json::{Value, json};
 
 use super::json::RunOutput;
 use super::markdown::{code_block, escape, markdown_list, markdown_table};
-use super::{align_right, text_table};
+use super::{align_right, service_calls, text_table};
 use crate::checker::MessageStory;
 use crate::model::{FindingKind, TestResult, quote_path};
 use crate::service::{DrillRow, Obstacle, ServiceDrill, ServiceResults, Verdict};
 
-const FORMAT: u64 = 1;
+/// Format 2 adds `calls`.
+const FORMAT: u64 = 2;
 pub(crate) const COLUMNS: [&str; 5] = ["fault", "result", "sent", "never done", "done twice"];
+
+/// The later columns of both tables have numbers.
+pub(crate) const TEXT_COLUMNS: usize = 2;
 
 /// Why a drill has not passed.
 pub(crate) struct Explanation<'r> {
@@ -39,12 +43,14 @@ impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::FailsWithoutFault => f.write_str("The service has to pass without a fault first"),
+            Self::NotRequested => f.write_str("Name them with --fault"),
+            Self::NoIdsInCalls => {
+                f.write_str("No call contains the ID of its order as plain text, as with TLS")
+            }
             Self::NoDependency => {
                 f.write_str("Name its database or HTTP service with --dependency")
             }
-            Self::NoCalls => {
-                f.write_str("The service did not call the address in the variable of --dependency")
-            }
+            Self::NoCalls => f.write_str("No order has called a dependency"),
             Self::NoWorker => f.write_str("The service acknowledges no messages of a stream"),
             Self::NoPublishes => f.write_str("The service waits for no stream's acknowledgement"),
             Self::NoKillCommand => f.write_str(
@@ -79,10 +85,10 @@ pub(crate) fn answer(results: &ServiceResults) -> String {
             results.count(Verdict::Fail)
         ),
         (TestResult::Inconclusive, 0) if results.lacks_work() => String::from(
-            "Whether the service does its work exactly once is unknown. List the work with --work.",
+            "Whether the service repeats its work is unknown. List the work with --work.",
         ),
         (TestResult::Inconclusive, 0) => {
-            String::from("Not all faults that you named could be tried.")
+            String::from("The result is unknown, because not every fault has reached the service.")
         }
         (TestResult::Inconclusive, inconclusive) => {
             format!("The result is unknown in {inconclusive} of {drills}.")
@@ -115,8 +121,16 @@ pub(crate) fn explain(row: &DrillRow) -> Option<Explanation<'_>> {
         .next()
         .filter(|_| row.verdict() != Verdict::Missed)?;
     let story = row.delivery.story.as_ref();
-    let is_exit = first.kind == FindingKind::AppExited && row.never_done() == row.delivery.waiting;
+    let is_exit = first.kind == FindingKind::AppExited
+        && row.never_done() == row.delivery.waiting
+        && story.is_none_or(|story| story.kind != FindingKind::AppExited);
+    let is_for_good =
+        [ServiceDrill::MalformedMessage, ServiceDrill::PoisonMessage].contains(&row.drill);
     let cause = match story {
+        _ if is_exit && is_for_good => format!(
+            "{}. After a restart, the message comes again, so catch that error",
+            first.text
+        ),
         _ if is_exit && row.drill != ServiceDrill::NoFault => format!(
             "{}. If a supervisor starts it again, pass --restart",
             first.text
@@ -127,7 +141,8 @@ pub(crate) fn explain(row: &DrillRow) -> Option<Explanation<'_>> {
     Some(Explanation {
         drill: row.drill,
         cause,
-        story,
+        // It would be about an order that has waited behind that message.
+        story: story.filter(|_| !(is_exit && is_for_good)),
     })
 }
 
@@ -157,6 +172,13 @@ pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
             format!("Not tried: {}. {reason}.", drills.join(", "))
         }
     }));
+    lines.splice(
+        ..0,
+        results
+            .bypassed
+            .iter()
+            .map(|name| format!("{}.", describe_bypass(name))),
+    );
     for row in &results.rows {
         let name = row.drill.name();
         lines.extend(
@@ -178,6 +200,12 @@ pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
     lines
 }
 
+pub(crate) fn describe_bypass(dependency: &str) -> String {
+    format!(
+        "No order has called {dependency} through its proxy. Let the service use only the address in ${dependency}, or remove that --dependency"
+    )
+}
+
 /// What the drills that have passed have allowed.
 fn tolerated(results: &ServiceResults) -> Vec<String> {
     let passed = || {
@@ -186,15 +214,25 @@ fn tolerated(results: &ServiceResults) -> Vec<String> {
             .iter()
             .filter(|row| row.verdict() == Verdict::Pass)
     };
-    let mut lines = Vec::new();
-    let repeating = passed().filter(|row| row.done_twice() > Some(0));
-    let names = Vec::from_iter(repeating.map(|row| row.drill.name()));
-    if !names.is_empty() {
-        lines.push(format!(
-            "Allowed: the repeats in {}. With --delivery exactly-once, they fail.",
-            names.join(", ")
-        ));
-    }
+    let names = |is_concerned: fn(&DrillRow) -> bool| {
+        let concerned = passed().filter(|row| is_concerned(row));
+        let names = Vec::from_iter(concerned.map(|row| row.drill.name()));
+        (!names.is_empty()).then(|| names.join(", "))
+    };
+    let repeats = names(|row| row.done_twice() > Some(0));
+    let repeats = repeats.map(|names| {
+        format!("Allowed: the repeats in {names}. With --delivery exactly-once, they fail.")
+    });
+    let losses = names(|row| row.never_done() > 0);
+    let losses = losses.map(|names| {
+        format!("Allowed: the lost orders in {names}. With --delivery exactly-once, they fail.")
+    });
+    let overlaps =
+        names(|row| row.drill == ServiceDrill::SlowJob && row.delivery.delivered_again > 0);
+    let overlaps = overlaps.map(|names| {
+        format!("Allowed: in {names}, an order came again while its job ran. Report long jobs as in progress to save that work.")
+    });
+    let mut lines: Vec<_> = [repeats, losses, overlaps].into_iter().flatten().collect();
     if passed().any(|row| row.drill == ServiceDrill::PoisonMessage) {
         lines.push(String::from(
             "Not counted: the one order of poison-message whose work always fails.",
@@ -203,21 +241,39 @@ fn tolerated(results: &ServiceResults) -> Vec<String> {
     lines
 }
 
-fn table(results: &ServiceResults) -> Table {
+fn table(header: impl Into<Row>, rows: impl Iterator<Item = impl Into<Row>>) -> Table {
     let mut table = text_table();
     table
         .set_content_arrangement(ContentArrangement::Disabled)
-        .set_header(COLUMNS);
-    table.add_rows(results.rows.iter().map(|row| cells(results, row)));
-    align_right(&mut table, 2..COLUMNS.len());
+        .set_header(header);
+    table.add_rows(rows);
+    let columns = table.column_count();
+    align_right(&mut table, TEXT_COLUMNS..columns);
     for column in table.column_iter_mut() {
         column.set_padding((0, 2));
     }
     table
 }
 
+/// The drills, and the calls that their faults have hit.
+fn tables(results: &ServiceResults) -> Vec<Table> {
+    let calls = results.calls();
+    let mut tables = vec![table(
+        COLUMNS,
+        results.rows.iter().map(|row| cells(results, row)),
+    )];
+    if !calls.rows.is_empty() {
+        tables.push(table(
+            service_calls::header(&calls),
+            service_calls::rows(&calls),
+        ));
+    }
+    tables
+}
+
 pub(crate) fn text(results: &ServiceResults) -> String {
-    let mut paragraphs = vec![answer(results), table(results).trim_fmt()];
+    let mut paragraphs = vec![answer(results)];
+    paragraphs.extend(tables(results).iter().map(Table::trim_fmt));
     for Explanation {
         drill,
         cause,
@@ -249,10 +305,8 @@ pub(crate) fn text(results: &ServiceResults) -> String {
 }
 
 pub(crate) fn markdown(results: &ServiceResults) -> String {
-    let mut parts = vec![
-        format!("### Lifeboat: {}", answer(results)),
-        markdown_table(&table(results)),
-    ];
+    let mut parts = vec![format!("### Lifeboat: {}", answer(results))];
+    parts.extend(tables(results).iter().map(markdown_table));
     for Explanation {
         drill,
         cause,
@@ -291,6 +345,7 @@ pub(crate) fn json(results: &ServiceResults) -> Value {
         "result": results.result(),
         "work_seen": !results.is_work_unseen(),
         "drills": Vec::from_iter(drills),
+        "calls": service_calls::json(&results.calls()),
         "not_tried": Vec::from_iter(untried),
         "notes": gaps(results),
         "directory": results.directory.to_string_lossy(),

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use lifeboat_check::history::DeliveryGuarantee;
+
 use crate::spec::{Dependency, OrderTemplate};
 
 const CONTAINER_TOOLS: [&str; 4] = ["docker", "docker-compose", "podman", "podman-compose"];
@@ -14,7 +16,7 @@ pub(crate) struct Service {
     pub(crate) orders: Orders,
     pub(crate) work: Option<String>,
     pub(crate) dependencies: Vec<Dependency>,
-    pub(crate) is_exactly_once: bool,
+    pub(crate) guarantee: DeliveryGuarantee,
     pub(crate) is_ordered: bool,
     pub(crate) definitions: Vec<String>,
     pub(crate) streams: Vec<DefinedStream>,

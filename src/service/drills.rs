@@ -16,29 +16,39 @@ pub(crate) enum ServiceDrill {
     NoFault,
     Crash,
     FailedWork,
+    DependencyOutage,
+    MalformedMessage,
     Deployment,
     Backlog,
     SlowJob,
     PoisonMessage,
     LostPublish,
+    RejectedPublish,
     LostAcknowledgement,
     LostDelivery,
     LostWorkerAcknowledgement,
     Delay,
     Disconnect,
+    ShortOutage,
     KilledLeader,
     RollingRestart,
     FullRestart,
     LostDisk,
     Outage,
     DeletedConsumer,
+    /// These three stand for several faults in one run.
+    WorkFaults,
+    NetworkFaults,
+    ServerFaults,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Obstacle {
     FailsWithoutFault,
+    NotRequested,
     NoDependency,
     NoCalls,
+    NoIdsInCalls,
     NoWorker,
     NoPublishes,
     NoKillCommand,
@@ -49,20 +59,24 @@ pub(crate) enum Obstacle {
 }
 
 impl ServiceDrill {
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 23] = [
         Self::NoFault,
         Self::Crash,
         Self::FailedWork,
+        Self::DependencyOutage,
+        Self::MalformedMessage,
         Self::Deployment,
         Self::Backlog,
         Self::SlowJob,
         Self::PoisonMessage,
         Self::LostPublish,
+        Self::RejectedPublish,
         Self::LostAcknowledgement,
         Self::LostDelivery,
         Self::LostWorkerAcknowledgement,
         Self::Delay,
         Self::Disconnect,
+        Self::ShortOutage,
         Self::KilledLeader,
         Self::RollingRestart,
         Self::FullRestart,
@@ -71,28 +85,35 @@ impl ServiceDrill {
         Self::DeletedConsumer,
     ];
 
-    /// Apart from `none` and `crash`, it is also the name of a standard fault.
+    /// Most are also the name of a standard fault.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::NoFault => "none",
             Self::Crash => "crash",
             Self::FailedWork => "failed-work",
+            Self::DependencyOutage => "dependency-outage",
+            Self::MalformedMessage => "malformed-message",
             Self::Deployment => "deployment",
             Self::Backlog => "backlog",
             Self::SlowJob => "slow-job",
             Self::PoisonMessage => "poison-message",
             Self::LostPublish => "lost-publish",
+            Self::RejectedPublish => "rejected-publish",
             Self::LostAcknowledgement => "lost-acknowledgement",
             Self::LostDelivery => "lost-delivery",
             Self::LostWorkerAcknowledgement => "lost-worker-acknowledgement",
             Self::Delay => "delay",
             Self::Disconnect => "disconnect",
+            Self::ShortOutage => "short-outage",
             Self::KilledLeader => "killed-leader",
             Self::RollingRestart => "rolling-restart",
             Self::FullRestart => "full-restart",
             Self::LostDisk => "lost-disk",
             Self::Outage => "outage",
             Self::DeletedConsumer => "deleted-consumer",
+            Self::WorkFaults => "work-faults",
+            Self::NetworkFaults => "network-faults",
+            Self::ServerFaults => "server-faults",
         }
     }
 
@@ -113,9 +134,10 @@ impl ServiceDrill {
         let traffic = || worker().filter(|_| !profile.publishes);
         let calls = || {
             let dependency = unless(!service.dependencies.is_empty(), Obstacle::NoDependency);
-            dependency
-                .or_else(worker)
-                .or(unless(profile.calls > 0, Obstacle::NoCalls))
+            dependency.or(unless(
+                profile.used_dependencies().next().is_some(),
+                Obstacle::NoCalls,
+            ))
         };
         let ack_wait = || {
             unless(
@@ -125,18 +147,31 @@ impl ServiceDrill {
         };
         let cluster = || unless(service.nodes >= ELECTING_NODES, Obstacle::TooFewNodes);
         match self {
-            Self::NoFault | Self::Disconnect | Self::Outage | Self::FullRestart => None,
+            Self::NoFault
+            | Self::Disconnect
+            | Self::ShortOutage
+            | Self::Outage
+            | Self::FullRestart
+            | Self::WorkFaults
+            | Self::NetworkFaults
+            | Self::ServerFaults => None,
             Self::Crash => unless(!service.needs_kill_command(), Obstacle::NoKillCommand)
                 .or(worker().filter(|_| !profile.forwards)),
-            Self::FailedWork | Self::PoisonMessage => calls(),
-            Self::SlowJob => calls().or_else(ack_wait),
+            Self::FailedWork | Self::DependencyOutage => calls(),
+            Self::PoisonMessage => calls()
+                .or_else(worker)
+                .or(unless(profile.has_ids_in_calls(), Obstacle::NoIdsInCalls)),
+            Self::SlowJob => calls().or_else(worker).or_else(ack_wait),
             Self::Backlog => worker().or_else(ack_wait),
-            Self::Deployment | Self::LostDelivery | Self::DeletedConsumer => worker(),
+            Self::MalformedMessage
+            | Self::Deployment
+            | Self::LostDelivery
+            | Self::DeletedConsumer => worker(),
             Self::LostWorkerAcknowledgement => {
                 worker().or(unless(profile.acknowledges, Obstacle::NoWorker))
             }
             Self::LostPublish => publishes(),
-            Self::LostAcknowledgement => {
+            Self::RejectedPublish | Self::LostAcknowledgement => {
                 unless(profile.has_acknowledged_publishes, Obstacle::NoPublishes)
             }
             Self::Delay => traffic(),

@@ -1,13 +1,16 @@
 //! What a service does without a fault. It decides which faults can hit the service, and how many orders they need.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_check::model::{ConsumerRules, is_bucket};
 
 use super::description::Service;
-use lifeboat_check::history::{AppEvent, DRIVER, Event, PublishOutcome, SENDER, TimedEvent};
+use lifeboat_check::history::{
+    AccountFact, AppEvent, DRIVER, DependencyUse, Event, PublishOutcome, SENDER, ServiceFact,
+    TimedEvent,
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Profile {
@@ -21,8 +24,7 @@ pub(crate) struct Profile {
     pub(super) forwards: bool,
     /// Whether the command that drives it stores the orders, as a task library does.
     pub(super) driver_publishes: bool,
-    /// The calls to dependencies for each message.
-    pub(super) calls: u64,
+    dependencies: BTreeMap<String, DependencyUse>,
     /// The longest one.
     pub(super) ack_wait: Duration,
     pub(super) time_of_message: Duration,
@@ -36,7 +38,6 @@ impl Profile {
     )]
     pub(crate) fn of(service: &Service, history: &[TimedEvent]) -> Self {
         let mut profile = Self::default();
-        let (mut deliveries, mut calls) = (0_u64, 0);
         let mut single = BTreeSet::from_iter(
             service
                 .streams
@@ -46,12 +47,18 @@ impl Profile {
         );
         let mut acks_us = Vec::new();
         for timed in history {
+            if let Event::Account {
+                fact: AccountFact::Service(ServiceFact::DependencyUsed { dependency, extent }),
+            } = &timed.event
+            {
+                profile.dependencies.insert(dependency.clone(), *extent);
+            }
             let Event::App { app, what } = &timed.event else {
                 continue;
             };
             match what {
                 AppEvent::Delivered(delivery) if !is_bucket(&delivery.consumer.stream) => {
-                    deliveries += 1
+                    profile.has_worker = true;
                 }
                 AppEvent::Acked(ack) if ack.is_final => acks_us.push(timed.at_us),
                 AppEvent::Sent(_) => profile.publishes = true,
@@ -76,22 +83,33 @@ impl Profile {
                 {
                     single.insert(stream);
                 }
-                AppEvent::CallsCounted(count) => calls = *count,
                 _ => {}
             }
         }
-        profile.has_worker = deliveries > 0;
         profile.acknowledges = !acks_us.is_empty();
         profile.publishes |= profile.has_acknowledged_publishes;
-        // The first message also opens connections, so this rounds down. A batch needs less than one call for each.
-        profile.calls = if calls < deliveries {
-            calls.min(1)
-        } else {
-            calls / deliveries.max(1)
-        };
         profile.time_of_message = median_gap(&acks_us);
         profile.unreplicated_stream = single.first().map(|name| (*name).clone());
         profile
+    }
+
+    /// The dependencies that have had a call of an order.
+    pub(super) fn used_dependencies(&self) -> impl Iterator<Item = &String> {
+        let dependencies = self.dependencies.iter();
+        dependencies
+            .filter_map(|(name, extent)| (*extent != DependencyUse::Bypassed).then_some(name))
+    }
+
+    pub(crate) fn bypassed_dependencies(&self) -> impl Iterator<Item = &String> {
+        let dependencies = self.dependencies.iter();
+        dependencies
+            .filter_map(|(name, extent)| (*extent == DependencyUse::Bypassed).then_some(name))
+    }
+
+    pub(super) fn has_ids_in_calls(&self) -> bool {
+        self.dependencies
+            .values()
+            .any(|extent| *extent == DependencyUse::WithIds)
     }
 }
 

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 
+use lifeboat_check::history::{DeliveryGuarantee, ReachedCall};
+
+use super::calls::CallTable;
 use super::drills::{Obstacle, ServiceDrill};
 use crate::checker::{DeliveryMetrics, Finding, Run};
 use crate::model::{FindingKind, TestResult};
@@ -15,16 +18,19 @@ pub(crate) struct ServiceResults {
     pub(crate) are_requested: bool,
     pub(crate) has_work: bool,
     pub(crate) has_worker: bool,
-    pub(crate) is_exactly_once: bool,
+    pub(crate) guarantee: DeliveryGuarantee,
     pub(crate) has_dependencies: bool,
+    /// The dependencies that no order has called.
+    pub(crate) bypassed: Vec<String>,
     pub(crate) directory: PathBuf,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct DrillRow {
     pub(crate) drill: ServiceDrill,
     pub(crate) run: Run,
     pub(crate) delivery: DeliveryMetrics,
+    pub(crate) reached_calls: Vec<ReachedCall>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +68,24 @@ impl DrillRow {
             .any(|finding| finding.kind == FindingKind::AppExited)
     }
 
+    /// Whether it has passed, and has nothing that a report would ascribe to one of its faults.
+    pub(crate) fn is_flawless(&self) -> bool {
+        let mut findings = self.run.report.findings.iter();
+        self.verdict() == Verdict::Pass
+            && self.never_done() == 0
+            && self.done_twice().unwrap_or(0) == 0
+            && findings.all(|finding| finding.kind != FindingKind::AppExited)
+    }
+
+    /// Returns the row of one fault of a flawless run.
+    pub(crate) fn share(&self, drill: ServiceDrill, orders: u64) -> Self {
+        let mut row = self.clone();
+        row.drill = drill;
+        drill.name().clone_into(&mut row.run.scenario);
+        row.delivery.orders = orders;
+        row
+    }
+
     pub(crate) fn never_done(&self) -> u64 {
         let delivery = &self.delivery;
         delivery.never_stored
@@ -95,17 +119,21 @@ impl ServiceResults {
         self.has_worker && !self.has_work && self.rows.iter().all(is_unseen)
     }
 
-    /// Whether `exactly-once` was requested for work that no drill has seen.
+    pub(crate) fn calls(&self) -> CallTable {
+        CallTable::of(self.rows.iter().flat_map(|row| &row.reached_calls))
+    }
+
+    /// Whether repeats are forbidden for work that no drill has seen.
     pub(crate) fn lacks_work(&self) -> bool {
-        self.is_exactly_once && self.is_work_unseen()
+        self.guarantee != DeliveryGuarantee::AtLeastOnce && self.is_work_unseen()
     }
 
     pub(crate) fn result(&self) -> TestResult {
-        let untried = self.untried.len() + self.count(Verdict::Missed);
         if self.count(Verdict::Fail) > 0 {
             TestResult::Fail
-        } else if self.count(Verdict::Inconclusive) > 0
-            || (self.are_requested && untried > 0)
+        } else if self.count(Verdict::Pass) < self.rows.len()
+            || (self.are_requested && !self.untried.is_empty())
+            || !self.bypassed.is_empty()
             || self.lacks_work()
         {
             TestResult::Inconclusive

@@ -1,49 +1,25 @@
 //! Writes the scenario of each drill of a service.
 
-use std::time::Duration;
-
-use lifeboat_drill::Fault;
+use lifeboat_check::history::DeliveryGuarantee;
 use serde_json::{Map, Value, json};
 
-use super::description::{Orders, Service};
+use super::batch::Batch;
+use super::description::Service;
 use super::drills::ServiceDrill;
 use super::profile::Profile;
 use crate::scenario::Document;
-use crate::spec::OrderTemplate;
-
-/// Before the fault, and again after it.
-const FEW_ORDERS: u64 = 5;
-const ORDERS_OF_FAULT: u64 = 20;
-/// A crash or a failure gets new orders, because it uses up one delivery of each.
-const ORDERS_OF_ROUND: u64 = 3;
-/// Later calls for one message get no round of their own.
-const MAX_CALLS: u64 = 8;
-/// Slow jobs get rounds until their `ack_wait`s add up to this.
-const SLOW_JOBS_TIME: Duration = Duration::from_secs(20);
-const BACKLOG_ORDERS: std::ops::RangeInclusive<u64> = 20..=400;
-/// Without its dependencies slowed, a service gets about this much work as a backlog.
-const BACKLOG_TIME: std::ops::RangeInclusive<Duration> =
-    Duration::from_secs(5)..=Duration::from_secs(45);
-
-/// One fault of a drill, with its own orders.
-struct Round {
-    fault: String,
-    call: Option<u64>,
-    orders: u64,
-}
 
 impl Service {
-    /// A service with an interface of its own usually has a fixed port for it, or an outbox that all instances share.
-    pub(crate) fn runs_alone(&self, profile: &Profile) -> bool {
-        let has_interface = matches!(self.orders, Orders::Driven(_)) && !profile.driver_publishes;
-        self.port.is_some() || has_interface
-    }
-
-    pub(crate) fn scenario(&self, drill: ServiceDrill, profile: &Profile) -> String {
+    pub(crate) fn scenario(&self, batch: &Batch, profile: &Profile) -> String {
+        let drill = batch.drill;
         let name = drill.name();
+        let faults: Vec<_> = batch.faults.iter().map(|fault| fault.name()).collect();
+        // Only a fault may cost an order.
+        let is_strict =
+            drill == ServiceDrill::NoFault && self.guarantee == DeliveryGuarantee::AtMostOnce;
         let head = json!({
             "name": name,
-            "about": format!("The service does the work of each order, with the fault {name}."),
+            "about": format!("The service does the work of each order, with the fault {}.", faults.join(", then ")),
             "directory": self.directory,
             "definitions": (!self.definitions.is_empty()).then_some(&self.definitions),
         });
@@ -60,7 +36,7 @@ impl Service {
             "app": [self.app()],
             "expect": {
                 "lost": "nothing",
-                "delivery": if self.is_exactly_once { "exactly-once" } else { "at-least-once" },
+                "delivery": if is_strict { DeliveryGuarantee::ExactlyOnce } else { self.guarantee },
                 "min_acknowledged": 1,
                 "ordered": self.is_ordered.then_some(true),
                 // A new consumer starts from the beginning.
@@ -69,10 +45,10 @@ impl Service {
         });
         let mut file = Document::default()
             .fields(&head)
-            .list("step", &self.steps(drill, profile))
+            .list("step", &self.sections(batch, profile).concat())
             .tables(&tables);
         // The command reports that gap once, after it has tried all faults.
-        if self.is_exactly_once && self.work.is_none() {
+        if self.guarantee != DeliveryGuarantee::AtLeastOnce && self.work.is_none() {
             file = file
                 .comment(
                     "Without `report_work`, a service that omits or repeats its work can pass.",
@@ -100,144 +76,16 @@ impl Service {
             "allow_other_users": self.allows_other_users.then_some(true),
         })
     }
-
-    fn steps(&self, drill: ServiceDrill, profile: &Profile) -> Vec<Value> {
-        let wait = json!({ "wait_consumed": { "idle": self.idle.map(time) } });
-        let outage = (drill == ServiceDrill::Outage).then(|| time(self.outage));
-        let mut steps = self.place(FEW_ORDERS, drill);
-        steps.push(wait.clone());
-        for round in self.rounds(drill, profile) {
-            let fault = json!({ "fault": round.fault, "call": round.call, "for": outage });
-            steps.push(json!({ "begin_fault": fault }));
-            steps.extend(self.place(round.orders, drill));
-            steps.push(json!({ "end_fault": {} }));
-            let leaves_work = [ServiceDrill::Crash, ServiceDrill::SlowJob].contains(&drill);
-            steps.extend(leaves_work.then(|| wait.clone()));
-        }
-        steps.extend(self.place(FEW_ORDERS, ServiceDrill::NoFault));
-        steps.push(wait);
-        if let Some(work) = &self.work {
-            steps.push(json!({ "report_work": { "command": work } }));
-        }
-        steps
-    }
-
-    fn place(&self, orders: u64, drill: ServiceDrill) -> Vec<Value> {
-        match &self.orders {
-            Orders::Sent(templates) => {
-                // The faults of servers and connections hit in the middle of the orders.
-                let every = (drill >= ServiceDrill::Delay).then_some("10ms");
-                let step = |template: &OrderTemplate| {
-                    let (subject, payload) = (template.subject(), template.payload());
-                    json!({ "send": { "subject": subject, "payload": payload, "orders": orders, "every": every } })
-                };
-                templates.iter().map(step).collect()
-            }
-            Orders::Driven(command) => {
-                let mut within = Duration::from_secs(120);
-                if drill == ServiceDrill::Outage {
-                    within += self.outage;
-                }
-                let drive = json!({ "command": command, "orders": orders, "within": time(within) });
-                vec![json!({ "drive": drive })]
-            }
-        }
-    }
-
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the other drills have one round"
-    )]
-    fn rounds(&self, drill: ServiceDrill, profile: &Profile) -> Vec<Round> {
-        let single = |orders| {
-            vec![Round {
-                fault: drill.name().to_owned(),
-                call: None,
-                orders,
-            }]
-        };
-        match drill {
-            ServiceDrill::NoFault => Vec::new(),
-            ServiceDrill::Crash => crashes(profile),
-            ServiceDrill::FailedWork => each_call(Fault::FailedWork, profile).collect(),
-            ServiceDrill::SlowJob => slow_jobs(profile),
-            ServiceDrill::Backlog => single(self.backlog_orders(profile)),
-            _ => single(ORDERS_OF_FAULT),
-        }
-    }
-
-    fn backlog_orders(&self, profile: &Profile) -> u64 {
-        let mut time = *BACKLOG_TIME.start();
-        if self.dependencies.is_empty() {
-            time = (profile.ack_wait * 3 / 2).clamp(time, *BACKLOG_TIME.end());
-        }
-        let orders = time.as_millis() / profile.time_of_message.as_millis().max(1);
-        u64::try_from(orders)
-            .unwrap_or(u64::MAX)
-            .clamp(*BACKLOG_ORDERS.start(), *BACKLOG_ORDERS.end())
-    }
-}
-
-impl Round {
-    fn new(fault: Fault, call: Option<u64>) -> Self {
-        Self {
-            fault: fault.to_string(),
-            call,
-            orders: ORDERS_OF_ROUND,
-        }
-    }
-}
-
-fn each_call(fault: Fault, profile: &Profile) -> impl Iterator<Item = Round> {
-    (1..=profile.calls.min(MAX_CALLS)).map(move |call| Round::new(fault, Some(call)))
-}
-
-/// Each round outlasts `ack_wait`, so not every call can get one. The most telling call is the one before the last: the worker has
-/// then looked for an earlier result, and has not yet written its own.
-fn slow_jobs(profile: &Profile) -> Vec<Round> {
-    let mut calls = Vec::from_iter((1..=profile.calls.clamp(1, MAX_CALLS)).rev());
-    if calls.len() > 1 {
-        calls.swap(0, 1);
-    }
-    let rounds = SLOW_JOBS_TIME.as_secs() / profile.ack_wait.as_secs().max(1);
-    calls.truncate(usize::try_from(rounds).unwrap_or(usize::MAX).max(1));
-    let round = |call| Round::new(Fault::SlowJob, Some(call));
-    calls.into_iter().map(round).collect()
-}
-
-/// A crash before one call leaves the dependency as one after the previous call does, so only the last call needs both.
-fn crashes(profile: &Profile) -> Vec<Round> {
-    let mut rounds = Vec::new();
-    if profile.has_worker {
-        rounds.push(Round::new(Fault::CrashAfterDelivery, None));
-        rounds.extend(each_call(Fault::CrashBeforeCall, profile));
-        rounds.extend(each_call(Fault::CrashAfterCall, profile).last());
-    }
-    if profile.forwards {
-        rounds.push(Round::new(Fault::CrashAfterPublish, None));
-    }
-    if profile.acknowledges {
-        rounds.extend(
-            [
-                Fault::CrashBeforeAcknowledgement,
-                Fault::CrashAfterAcknowledgement,
-            ]
-            .map(|fault| Round::new(fault, None)),
-        );
-    }
-    rounds
-}
-
-fn time(duration: Duration) -> String {
-    humantime::format_duration(duration).to_string()
 }
 
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::time::Duration;
 
     use super::*;
     use crate::scenario::load;
+    use crate::service::Orders;
 
     #[test]
     fn the_commands_of_a_user_stay_text() {
@@ -248,7 +96,7 @@ mod tests {
             orders: Orders::Driven(command.to_owned()),
             work: Some(command.to_owned()),
             dependencies: Vec::new(),
-            is_exactly_once: true,
+            guarantee: DeliveryGuarantee::ExactlyOnce,
             is_ordered: false,
             definitions: Vec::new(),
             streams: Vec::new(),
@@ -260,7 +108,7 @@ mod tests {
             outage: Duration::ZERO,
             nodes: 1,
         };
-        let text = service.scenario(ServiceDrill::NoFault, &Profile::default());
+        let text = service.scenario(&Batch::single(ServiceDrill::NoFault), &Profile::default());
         let file: Value = toml::from_str(&text).unwrap();
         for field in [
             "/app/0/command",

@@ -195,6 +195,7 @@ fn errors_in_old_scenarios_point_at_the_file(
 #[case("history-7", "hard-link", "inconclusive", "creating a hard link")]
 #[case("result-4", "service", "fail", "1 never stored")]
 #[case("result-5", "crash", "fail", "acknowledged it before the work")]
+#[case("result-6", "failed-work", "pass", "hit each call of an order")]
 fn checkers_reach_the_stored_result_of_a_drill(
     #[case] release: &str,
     #[case] drill: &str,

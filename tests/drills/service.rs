@@ -27,6 +27,10 @@ fn drill(lifeboat: &Lifeboat, run: &str, options: &[&str]) -> Called {
 #[rstest]
 #[case::crash("faulty --only acts-in-background")]
 #[case::failed_work("both --only acknowledges-on-hand-over")]
+#[case::each_call("both --only ignores-last-call")]
+#[case::everyday_faults(
+    "faulty --only retries-without-delay exits-on-malformed-message ignores-full-stream"
+)]
 #[ignore = "slow"]
 #[case::faulty("faulty")]
 #[ignore = "slow"]
@@ -122,6 +126,57 @@ fn no_fault_is_tried_before_the_service_works(
         output.contains(text) && output.contains("No fault was tried"),
         "{output}"
     );
+}
+
+#[test]
+fn dependency_without_a_call_makes_the_result_unknown() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let dependency = format!("CACHE=localhost:{port}");
+    let run = format!(
+        "[ \"${{CACHE%:*}}\" = localhost ] && {}",
+        service("forgets-failed-publish fixed")
+    );
+    let options = [
+        "--send",
+        ORDER,
+        "--dependency",
+        &dependency,
+        "--fault",
+        "none",
+    ];
+    let output = drill(&Lifeboat::new(), &run, &options)
+        .expect_code(11)
+        .stdout;
+    assert!(output.contains("No order has called CACHE"), "{output}");
+}
+
+#[rstest]
+#[case::refused(
+    "echo $LIFEBOAT_PREFIX-1",
+    "true",
+    "refused 4 of 5 orders without a fault"
+)]
+#[case::work_on_one_line(
+    r#"seq -f "$LIFEBOAT_PREFIX-%g" "$LIFEBOAT_ORDERS" | tee -a orders"#,
+    "cat orders orders | paste -sd,",
+    "one line for each piece of work"
+)]
+fn commands_that_hide_orders_stop_the_drill(
+    #[case] drive: &str,
+    #[case] work: &str,
+    #[case] text: &str,
+) {
+    let options = [
+        "--drive", drive, "--work", work, "--fault", "none", "--json",
+    ];
+    let called = drill(
+        &Lifeboat::new(),
+        &service("forgets-failed-publish fixed"),
+        &options,
+    );
+    assert!(called.stdout.contains(text), "{}", called.stdout);
+    assert_ne!(called.json()["result"], "pass");
 }
 
 #[rstest]

@@ -242,6 +242,8 @@ class Steps(ABC):
         command: str,
         orders: int,
         *,
+        every: Duration | None = None,
+        accepts_all: bool = False,
         within: Duration | None = None,
     ) -> None:
         """Run a command that places orders through your service, and prints the ID of
@@ -255,14 +257,85 @@ class Steps(ABC):
         :param orders: Number of orders, which the command gets in `$LIFEBOAT_ORDERS` (1
         to 100000).
 
+        :param every: Run the command once for each order, at this interval, without
+        waiting for the earlier ones [default: once for all].
+
+        :param accepts_all: Whether the drill is inconclusive if the service refuses an
+        order although it is ready.
+
         :param within: Time limit [default: 60s].
         """
         fields = {
             "command": command,
             "orders": orders,
+            "every": duration_text(every),
+            "accepts_all": accepts_all or None,
             "within": duration_text(within),
         }
         await self.step("drive", fields)
+
+    async def each_call(
+        self,
+        fault: Literal[
+            "lost-publish",
+            "lost-acknowledgement",
+            "lost-delivery",
+            "lost-worker-acknowledgement",
+            "delay",
+            "disconnect",
+            "killed-leader",
+            "rolling-restart",
+            "full-restart",
+            "lost-disk",
+            "crash-after-delivery",
+            "crash-before-call",
+            "crash-after-call",
+            "crash-after-publish",
+            "crash-before-acknowledgement",
+            "crash-after-acknowledgement",
+            "deployment",
+            "backlog",
+            "slow-job",
+            "failed-work",
+            "poison-message",
+            "outage",
+            "deleted-consumer",
+            "failed-call",
+            "dependency-outage",
+            "malformed-message",
+            "rejected-publish",
+        ],
+        *,
+        subject: str | None = None,
+        payload: str | None = None,
+        command: str | None = None,
+        app: str | None = None,
+    ) -> None:
+        """Place one order at a time, and let a fault hit its next call to a dependency,
+        until an order meets no fault.
+
+        Place the orders with `subject` and `payload`, as `send` does, or with
+        `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
+
+        :param fault: `failed-call`, `failed-work`, `crash-before-call`,
+        `crash-after-call` or `slow-job`.
+
+        :param subject: Subject of a stream.
+
+        :param payload: Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+
+        :param command: Command for `sh -c` that places an order, and prints its ID.
+
+        :param app: Application whose calls the fault hits [default: the first one].
+        """
+        fields = {
+            "fault": fault,
+            "subject": subject,
+            "payload": payload,
+            "command": command,
+            "app": app,
+        }
+        await self.step("each_call", fields)
 
     async def wait_consumed(
         self,
@@ -276,7 +349,7 @@ class Steps(ABC):
         then returns, and the result names the cause.
 
         :param idle: Time without progress after which the workers have stalled
-        [default: 35s, and longer than `ack_wait`].
+        [default: 35s, or as long as their traffic needs].
 
         :param within: Time limit for workers that make progress [default: 5m].
         """
@@ -443,10 +516,15 @@ class Steps(ABC):
             "poison-message",
             "outage",
             "deleted-consumer",
+            "failed-call",
+            "dependency-outage",
+            "malformed-message",
+            "rejected-publish",
         ],
         *,
         app: str | None = None,
         call: int | None = None,
+        dependency: str | None = None,
         duration: Duration | None = None,
     ) -> None:
         """Let a standard fault hit the next messages of your clients.
@@ -462,12 +540,17 @@ class Steps(ABC):
         :param call: Which call to a dependency the fault hits, counted from the next
         delivery (1 to 1000) [default: 1].
 
-        :param duration: Length of an `outage` [default: 3m].
+        :param dependency: Dependency of a `dependency-outage` [default: the one of the
+        next call].
+
+        :param duration: Length of an `outage` or a `dependency-outage` [default: 3m, or
+        3s].
         """
         fields = {
             "fault": fault,
             "app": app,
             "call": call,
+            "dependency": dependency,
             "for": duration_text(duration),
         }
         await self.step("begin_fault", fields)

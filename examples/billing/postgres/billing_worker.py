@@ -33,7 +33,12 @@ class Worker:
         await self.database.execute(INSERT, [order])
 
     async def handle(self, message: Msg) -> None:
-        job = asyncio.create_task(self.bill(json.loads(message.data)["order"]))
+        try:
+            order = json.loads(message.data)["order"]
+        except (ValueError, KeyError):
+            await message.term()
+            return
+        job = asyncio.create_task(self.bill(order))
         while (await asyncio.wait([job], timeout=HEARTBEAT))[1]:
             with contextlib.suppress(*NATS_ERRORS):
                 await message.in_progress()

@@ -94,7 +94,7 @@ pub enum AppEvent {
     Instance(InstanceEvent),
     /// A fault has hit a call to one of its dependencies.
     Called(DependencyCall),
-    /// The number of calls to its dependencies since its first delivery.
+    /// The number of calls to its dependencies since its first delivery. Only format 6 has it.
     CallsCounted(u64),
 }
 
@@ -208,6 +208,9 @@ pub struct AppAck {
     /// The delivery of the message to which it responds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<u64>,
+    /// The delay of a NAK.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delay_ms: Option<u64>,
 }
 
 /// A request that moves a consumer back or forward.

@@ -28,6 +28,44 @@ pub struct DependencyCall {
     pub instance: u32,
     pub dependency: String,
     pub fate: CallFate,
+    /// What it asks for, such as `INSERT bills`. Not set if that can't be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub words: Option<String>,
+}
+
+/// What a fault does to one call of an order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CallFault {
+    SingleFailure,
+    /// The later calls to the same dependency fail too, until the worker has responded or given up.
+    LastingFailure,
+    KillBefore,
+    KillAfter,
+    Slowness,
+}
+
+/// A call that the step `each_call` has hit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReachedCall {
+    pub dependency: String,
+    /// See [`DependencyCall::words`].
+    pub words: Option<String>,
+    /// Whether the service makes such calls without an order too, so that the fault can have hit one of those.
+    pub is_polled: bool,
+    pub fault: CallFault,
+}
+
+/// How much of the work of its orders an application has shown to the proxy of a dependency.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DependencyUse {
+    /// No call belonged to an order.
+    #[default]
+    Bypassed,
+    /// No call contained the ID of its order, as with TLS.
+    WithoutIds,
+    WithIds,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -46,6 +46,9 @@ pub use {
     app::{AppReset, NO_RESPONDERS},
     cluster::{ClusterState, Disagreement, GroupName, ReplicaReport, Shortfall},
     command::{Bar, Barrier, Clue, CommandRecord, Denial},
-    instance::{CallFate, DependencyCall, InstanceChange, InstanceEvent},
+    instance::{
+        CallFate, CallFault, DependencyCall, DependencyUse, InstanceChange, InstanceEvent,
+        ReachedCall,
+    },
     service::{DRIVER, FaultKind, PullState, SENDER, ServiceFact},
 };

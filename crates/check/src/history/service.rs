@@ -1,11 +1,13 @@
 //! What a test expects of the user's service, and what the test and the drill report about the service's work.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::app::AppConsumer;
+use super::instance::{DependencyUse, ReachedCall};
 use lifeboat_archive::internal::model::Digest;
 
 /// The application with which the step `send` publishes. The name of an `[[app]]` can't have a space.
@@ -22,6 +24,14 @@ pub enum DeliveryGuarantee {
     AtLeastOnce,
     /// In addition, no message is stored or processed twice.
     ExactlyOnce,
+    /// No message is stored or processed twice, but a fault may cost a message.
+    AtMostOnce,
+}
+
+impl fmt::Display for DeliveryGuarantee {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// A fact about all applications together. An item is the digest of a payload or of a message ID.
@@ -63,7 +73,7 @@ pub enum ServiceFact {
     Identified(BTreeMap<String, Vec<Digest>>),
     /// A standard fault begins. Its effects can last until the next one.
     FaultBegan(FaultKind),
-    /// The work of this message always fails.
+    /// The work of this message always fails, or the message is malformed.
     Poisoned {
         consumer: AppConsumer,
         sequence: u64,
@@ -73,6 +83,14 @@ pub enum ServiceFact {
         consumer: AppConsumer,
         state: PullState,
     },
+    CallReached(ReachedCall),
+    DependencyUsed {
+        dependency: String,
+        extent: DependencyUse,
+    },
+    /// A dependency closes all connections from now on.
+    DependencyLeft(String),
+    DependencyReturned(String),
 }
 
 /// The standard faults that checkers distinguish.
@@ -81,6 +99,8 @@ pub enum ServiceFact {
 pub enum FaultKind {
     Backlog,
     DeletedConsumer,
+    PoisonMessage,
+    MalformedMessage,
     Other,
 }
 

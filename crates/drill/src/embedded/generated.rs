@@ -181,6 +181,30 @@ impl RunningDrill {
         self.run_step("drive", options.0.text("command", command).number("orders", orders)).await
     }
 
+    /// Place one order at a time, and let a fault hit its next call to a dependency,
+    /// until an order meets no fault.
+    ///
+    /// Place the orders with `subject` and `payload`, as `send` does, or with
+    /// `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
+    ///
+    /// `fault`: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call`
+    /// or `slow-job`.
+    pub async fn each_call(&mut self, fault: &Fault) -> Result {
+        self.run_step("each_call", Fields::default().choice("fault", fault)).await
+    }
+
+    /// Place one order at a time, and let a fault hit its next call to a dependency,
+    /// until an order meets no fault.
+    ///
+    /// Place the orders with `subject` and `payload`, as `send` does, or with
+    /// `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
+    ///
+    /// `fault`: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call`
+    /// or `slow-job`.
+    pub async fn each_call_with(&mut self, fault: &Fault, options: EachCallOptions) -> Result {
+        self.run_step("each_call", options.0.choice("fault", fault)).await
+    }
+
     /// Wait until your clients have acknowledged all messages of their consumers.
     ///
     /// The step fails if the workers stall. With `delivery` in `[expect]`, the step
@@ -1915,9 +1939,53 @@ impl DriveOptions {
         Self::default()
     }
 
+    /// Run the command once for each order, at this interval, without waiting for the
+    /// earlier ones [default: once for all].
+    pub fn every(self, every: Duration) -> Self {
+        Self(self.0.duration("every", every))
+    }
+
+    /// Whether the drill is inconclusive if the service refuses an order although it is
+    /// ready.
+    pub fn accepts_all(self, accepts_all: bool) -> Self {
+        Self(self.0.flag("accepts_all", accepts_all))
+    }
+
     /// Time limit [default: 60s].
     pub fn within(self, within: Duration) -> Self {
         Self(self.0.duration("within", within))
+    }
+}
+
+/// The options of [`RunningDrill::each_call_with`].
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct EachCallOptions(Fields);
+
+impl EachCallOptions {
+    /// Returns the defaults.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Subject of a stream.
+    pub fn subject(self, subject: &str) -> Self {
+        Self(self.0.text("subject", subject))
+    }
+
+    /// Payload, with `{id}`, `{uuid}` or `{number}` in place of the ID.
+    pub fn payload(self, payload: &str) -> Self {
+        Self(self.0.text("payload", payload))
+    }
+
+    /// Command for `sh -c` that places an order, and prints its ID.
+    pub fn command(self, command: &str) -> Self {
+        Self(self.0.text("command", command))
+    }
+
+    /// Application whose calls the fault hits [default: the first one].
+    pub fn app(self, app: &str) -> Self {
+        Self(self.0.text("app", app))
     }
 }
 
@@ -1932,8 +2000,8 @@ impl WaitConsumedOptions {
         Self::default()
     }
 
-    /// Time without progress after which the workers have stalled [default: 35s, and
-    /// longer than `ack_wait`].
+    /// Time without progress after which the workers have stalled [default: 35s, or as
+    /// long as their traffic needs].
     pub fn idle(self, idle: Duration) -> Self {
         Self(self.0.duration("idle", idle))
     }
@@ -2070,7 +2138,12 @@ impl BeginFaultOptions {
         Self(self.0.number("call", call))
     }
 
-    /// Length of an `outage` [default: 3m].
+    /// Dependency of a `dependency-outage` [default: the one of the next call].
+    pub fn dependency(self, dependency: &str) -> Self {
+        Self(self.0.text("dependency", dependency))
+    }
+
+    /// Length of an `outage` or a `dependency-outage` [default: 3m, or 3s].
     pub fn duration(self, duration: Duration) -> Self {
         Self(self.0.duration("for", duration))
     }

@@ -9,18 +9,15 @@ use lifeboat_wait::{Probe, pause_for, until};
 use parking_lot::Mutex;
 
 use super::context::DrillContext;
+use super::lag::{Lag, Lags, Progress, Traffic, describe};
 use super::patience::wait_at_most;
+use super::redeliveries::{PoisonedMessages, Standstill};
 use super::step_error::{Outcome, failed, not_run};
 use crate::checker::Activity;
 use crate::history::{AppConsumer, ServiceFact};
-use crate::model::{ConsumerRules, is_bucket};
-use lifeboat_archive::internal::model::count;
+use crate::model::is_bucket;
 
 pub(crate) const CONSUMED_WITHIN: Duration = Duration::from_secs(300);
-/// After an election, a library can wait 30 seconds until its pull request expires.
-const IDLE: Duration = Duration::from_secs(35);
-/// The time for a worker to take a message after its `ack_wait`.
-const REDELIVERY_MARGIN: Duration = Duration::from_secs(10);
 /// Libraries wait five seconds for an acknowledgement. A service can then retry in the background.
 const RETRY_WITHIN_US: u64 = 6_000_000;
 /// The longest pause between two rounds of a relay.
@@ -29,32 +26,22 @@ const RELAY_POLL: Duration = Duration::from_millis(200);
 /// The time for a worker to send what it has buffered.
 const QUIET: Duration = Duration::from_millis(50);
 
-/// Why a consumer is not finished.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Lag {
-    Backlog {
-        messages: u64,
-        ack_floor: u64,
-        redelivery: Duration,
-    },
-    Missing,
-    Unknown(String),
-}
-
-type Lags = BTreeMap<AppConsumer, Lag>;
-
 /// One wait for the messages that the streams have at its start, because applications can publish without an end.
 struct Round<'c, 'a> {
     context: &'c DrillContext<'a>,
     idle: Option<Duration>,
     last_sequences: Mutex<BTreeMap<String, u64>>,
     progress: Mutex<Progress>,
+    rests: Mutex<BTreeMap<AppConsumer, Rest>>,
 }
 
-#[derive(Default)]
-struct Progress {
-    lags: Lags,
-    last_at: Option<Instant>,
+/// The state of a consumer, and since when it has had it.
+#[derive(Clone, Copy)]
+struct Rest {
+    deliveries: u64,
+    pending: u64,
+    since: Instant,
+    has_rejections: bool,
 }
 
 impl DrillContext<'_> {
@@ -129,6 +116,7 @@ impl DrillContext<'_> {
                 idle,
                 last_sequences: Mutex::default(),
                 progress: Mutex::default(),
+                rests: Mutex::default(),
             };
             let ended = until(within.saturating_sub(started.elapsed()), || round.probe()).await;
             let stalled = ended
@@ -188,7 +176,7 @@ impl DrillContext<'_> {
             .any(|app| app.held_messages(|held| held.has_running_repeat(now_us)))
     }
 
-    fn expects_retry(&self) -> bool {
+    pub(super) fn expects_retry(&self) -> bool {
         let newest = self
             .apps
             .all()
@@ -241,16 +229,15 @@ impl Round<'_, '_> {
             let lag = self.read_lag(&connection, &consumer).await?;
             Some((consumer, lag))
         });
-        let lags = Lags::from_iter(join_all(reads).await.into_iter().flatten());
+        let mut lags = Lags::from_iter(join_all(reads).await.into_iter().flatten());
         let idle_for = self.progress.lock().update(&lags);
         let idle = self.idle.or(self.context.service.lock().idle);
-        match self.context.has_service_failed()
-            || lags
-                .values()
-                .all(|lag| idle.unwrap_or_else(|| lag.patience()) <= idle_for)
-        {
-            true => Probe::Ready(lags),
-            false => Probe::Pending(describe(&lags)),
+        let is_over = |lag: &Lag| idle.unwrap_or_else(|| lag.patience()) <= idle_for;
+        if self.context.has_service_failed() || lags.values().all(is_over) {
+            lags.retain(|_, lag| !lag.has_only_poison());
+            Probe::Ready(lags)
+        } else {
+            Probe::Pending(describe(&lags))
         }
     }
 
@@ -265,11 +252,9 @@ impl Round<'_, '_> {
         };
         match read.await {
             Ok(info) => {
-                let poisoned = self.context.service.lock().poisoned.clone();
-                let is_poisoned = poisoned.is_some_and(|message| {
-                    message.consumer == *consumer && info.ack_floor.stream < message.sequence
-                });
-                Lag::of(&info, self.last_sequences.lock()[stream], is_poisoned)
+                self.hasten_redeliveries(connection, consumer, &info).await;
+                let last_sequence = self.last_sequences.lock()[stream];
+                Lag::of(&info, last_sequence, &self.traffic_of(consumer, &info))
             }
             Err(error) if error.is_consumer_not_found() => Some(Lag::Missing),
             // The checker decides whether its messages are lost.
@@ -277,82 +262,54 @@ impl Round<'_, '_> {
             Err(error) => Some(Lag::Unknown(error.to_string())),
         }
     }
-}
 
-impl Progress {
-    /// Returns the time since a consumer last advanced.
-    fn update(&mut self, lags: &Lags) -> Duration {
-        if self.lags.iter().any(|(consumer, earlier)| {
-            lags.get(consumer)
-                .is_none_or(|lag| lag.is_ahead_of(earlier))
-        }) {
-            self.last_at = None;
-        }
-        self.lags.clone_from(lags);
-        self.last_at.get_or_insert_with(Instant::now).elapsed()
-    }
-}
-
-impl Lag {
-    /// A poisoned message need not be finished, but the others can wait for all its attempts.
-    fn of(info: &ConsumerInfo, last_sequence: u64, is_poisoned: bool) -> Option<Self> {
-        let unfinished = info.num_ack_pending.saturating_sub(u64::from(is_poisoned));
-        let messages = info.num_pending.saturating_add(unfinished);
-        let attempts = ConsumerRules(&info.config)
-            .limit("max_deliver")
-            .filter(|_| is_poisoned);
-        let attempts = attempts.map_or(1, |attempts| u32::try_from(attempts).unwrap_or(u32::MAX));
-        let ack_floor = info.ack_floor.stream;
-        let redelivery = ConsumerRules(&info.config)
-            .redelivery_delays()
-            .max()
-            .filter(|_| info.num_ack_pending > 0);
-        (messages > 0 && ack_floor < last_sequence).then(|| Self::Backlog {
-            messages,
-            ack_floor,
-            redelivery: redelivery.unwrap_or_default().saturating_mul(attempts),
-        })
-    }
-
-    fn is_ahead_of(&self, earlier: &Self) -> bool {
-        match (self, earlier) {
-            (
-                Self::Backlog {
-                    messages,
-                    ack_floor,
-                    ..
-                },
-                Self::Backlog {
-                    messages: earlier_messages,
-                    ack_floor: earlier_floor,
-                    ..
-                },
-            ) => messages < earlier_messages || ack_floor > earlier_floor,
-            (Self::Backlog { .. }, Self::Missing | Self::Unknown(_)) => true,
-            (Self::Missing | Self::Unknown(_), _) => false,
-        }
-    }
-
-    fn patience(&self) -> Duration {
-        match self {
-            Self::Backlog { redelivery, .. } => {
-                IDLE.max(redelivery.saturating_add(REDELIVERY_MARGIN))
-            }
-            Self::Missing | Self::Unknown(_) => IDLE,
-        }
-    }
-}
-
-fn describe(lags: &Lags) -> String {
-    let texts = lags.iter().map(|(consumer, lag)| {
-        let state = match lag {
-            Lag::Backlog { messages, .. } => {
-                format!("has {}", count(*messages, "unacknowledged message"))
-            }
-            Lag::Missing => String::from("no longer exists"),
-            Lag::Unknown(reason) => format!("did not respond ({reason})"),
+    async fn hasten_redeliveries(
+        &self,
+        connection: &Connection,
+        consumer: &AppConsumer,
+        info: &ConsumerInfo,
+    ) {
+        let current = Rest {
+            deliveries: info.delivered.consumer,
+            pending: info.num_ack_pending,
+            since: Instant::now(),
+            has_rejections: false,
         };
-        format!("consumer {} of {} {state}", consumer.name, consumer.stream)
-    });
-    Vec::from_iter(texts).join("; ")
+        let earlier = self.rests.lock().get(consumer).copied();
+        let is_same =
+            |rest: &Rest| rest.deliveries == current.deliveries && rest.pending == current.pending;
+        let mut rest = earlier.filter(is_same).unwrap_or(current);
+        let standstill = Standstill {
+            length: rest.since.elapsed(),
+            has_rejections: rest.has_rejections,
+        };
+        if self
+            .context
+            .hasten_redeliveries(connection, consumer, info, standstill)
+            .await
+        {
+            rest = Rest {
+                has_rejections: true,
+                ..current
+            };
+        }
+        self.rests.lock().insert(consumer.clone(), rest);
+    }
+
+    fn traffic_of(&self, consumer: &AppConsumer, info: &ConsumerInfo) -> Traffic {
+        let apps = self.context.apps.all();
+        let pauses = apps.iter().flat_map(|app| {
+            [
+                app.held_messages(|held| held.longest_delay(consumer)),
+                app.requests(|requests| requests.pulls.longest_pause(consumer)),
+            ]
+        });
+        let reader = self.context.reader_of(consumer);
+        Traffic {
+            longest_pause: pauses.max().unwrap_or_default(),
+            poisoned: reader
+                .map(|app| PoisonedMessages::of(&app, consumer, info))
+                .unwrap_or_default(),
+        }
+    }
 }

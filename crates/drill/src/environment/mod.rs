@@ -21,6 +21,7 @@ mod entrance;
 mod faults;
 mod initial_data;
 mod intent;
+mod lag;
 mod leadership;
 mod node_selection;
 mod observation;
@@ -29,6 +30,7 @@ mod orders;
 mod outside_state;
 mod patience;
 mod progress_checker;
+mod redeliveries;
 mod refusal;
 #[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
 mod release;
@@ -65,7 +67,7 @@ pub(crate) use observation::{
     read_replica_reports, replicas_complete, replicas_equal, running_members,
 };
 pub(crate) use operation::Operation;
-pub(crate) use orders::Report;
+pub(crate) use orders::{DrivenOrders, OrderSource, Report};
 pub(crate) use patience::wait_at_most;
 pub(crate) use progress_checker::ProgressChecker;
 pub(crate) use refusal::provoke_refusal;

@@ -2,6 +2,7 @@
 
 use lifeboat_harness::{Cue, Passage};
 
+use super::rejection;
 use lifeboat_archive::internal::protocol::{Frame, FrameReader, Message};
 
 /// What happens to a message.
@@ -10,6 +11,10 @@ pub(crate) enum Treatment {
     Drop,
     /// The message waits, and so does everything after it.
     Hold(Cue),
+    /// Its stream rejects the publish.
+    Reject,
+    /// The client gets the error of a full stream in place of this response.
+    ReplaceError,
 }
 
 #[derive(Debug, Default)]
@@ -59,6 +64,14 @@ impl Gate {
                 match treat(&message) {
                     Treatment::Pass => {}
                     Treatment::Drop => return Ok(()),
+                    Treatment::Reject => {
+                        passing.extend(rejection::request(&message));
+                        return Ok(());
+                    }
+                    Treatment::ReplaceError => {
+                        passing.extend(rejection::response(&message));
+                        return Ok(());
+                    }
                     Treatment::Hold(end) => {
                         passages.push(Passage::Bytes(std::mem::take(&mut passing)));
                         passages.push(Passage::Pause(end));

@@ -1,6 +1,6 @@
 //! Recognizes the messages of one connection that a fault can hit.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use lifeboat_harness::{Direction, Passage};
 
@@ -35,6 +35,8 @@ pub(crate) struct Interceptor {
     to_server: Gate,
     to_client: Gate,
     unconfirmed: Unconfirmed,
+    /// The subjects of the responses to rejected publishes.
+    rejected: HashSet<Box<[u8]>>,
 }
 
 /// The consumer of each acknowledgement, by the subject of its confirmation.
@@ -52,10 +54,13 @@ impl Interceptor {
             Direction::Forward => &mut self.to_server,
             Direction::Backward => &mut self.to_client,
         };
-        if !judge.is_active() {
+        if !judge.is_active() && self.rejected.is_empty() {
             return gate.pass(bytes);
         }
         gate.filter(bytes, |message| {
+            if self.rejected.remove(message.subject) {
+                return Treatment::ReplaceError;
+            }
             let candidate = match direction {
                 Direction::Forward => {
                     Candidate::of_client(message, judge.targets(), &mut self.unconfirmed)
@@ -64,7 +69,12 @@ impl Interceptor {
                     Candidate::of_server(message, judge.targets(), &mut self.unconfirmed)
                 }
             };
-            candidate.map_or(Treatment::Pass, |candidate| judge.treat(candidate, message))
+            let treatment =
+                candidate.map_or(Treatment::Pass, |candidate| judge.treat(candidate, message));
+            if let Treatment::Reject = treatment {
+                self.rejected.extend(message.reply.map(Box::from));
+            }
+            treatment
         })
     }
 }
@@ -96,7 +106,9 @@ impl Candidate {
             let stream = targets.stream_of(&text(message.subject))?;
             return Some(Self::at_stream(MessageKind::Publish, stream.clone()));
         };
-        let ack = Some(AckSubject::parse(subject)?.into_ack(message)).filter(|ack| ack.is_final)?;
+        let ack = AckSubject::parse(subject)?
+            .into_ack(message)
+            .filter(|ack| ack.is_final)?;
         if unconfirmed.len() >= MAX_UNCONFIRMED {
             unconfirmed.clear();
         }

@@ -2,6 +2,7 @@
 
 mod gate;
 mod interceptor;
+mod rejection;
 mod targets;
 
 pub(crate) use gate::Treatment;

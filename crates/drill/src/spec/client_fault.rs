@@ -5,6 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::history::CallFault;
+
 /// A message between an application and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -65,7 +67,7 @@ pub enum Fault {
     Backlog,
     /// A second instance starts, and one call to a dependency outlasts `ack_wait`
     SlowJob,
-    /// The calls to the dependencies fail for one message, once
+    /// A call and all later ones to its dependency fail, until the worker responds or gives up
     FailedWork,
     /// The calls to the dependencies always fail for one message
     PoisonMessage,
@@ -73,24 +75,45 @@ pub enum Fault {
     Outage,
     /// The durable consumers of the service are deleted
     DeletedConsumer,
+    /// One call to a dependency fails
+    FailedCall,
+    /// A dependency closes its connections, and refuses new ones for three seconds
+    DependencyOutage,
+    /// The service gets a message that ends after a few bytes
+    MalformedMessage,
+    /// Each stream rejects its first publish, as if it were full
+    RejectedPublish,
 }
 
 impl Fault {
     /// Whether it acts through the `dependencies` of an application.
     pub(crate) fn needs_dependency(self) -> bool {
-        matches!(
-            self,
-            Self::CrashBeforeCall
-                | Self::CrashAfterCall
-                | Self::SlowJob
-                | Self::FailedWork
-                | Self::PoisonMessage
-        )
+        self.effect_on_call().is_some()
+            || matches!(self, Self::PoisonMessage | Self::DependencyOutage)
+    }
+
+    /// Whether it needs a service that the drill starts.
+    pub(crate) fn acts_on_service(self) -> bool {
+        SERVICE_FAULTS.contains(&self) || self.needs_dependency() || self == Self::MalformedMessage
+    }
+
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other faults hit no single call"
+    )]
+    pub(crate) fn effect_on_call(self) -> Option<CallFault> {
+        match self {
+            Self::FailedCall => Some(CallFault::SingleFailure),
+            Self::FailedWork => Some(CallFault::LastingFailure),
+            Self::CrashBeforeCall => Some(CallFault::KillBefore),
+            Self::CrashAfterCall => Some(CallFault::KillAfter),
+            Self::SlowJob => Some(CallFault::Slowness),
+            _ => None,
+        }
     }
 }
 
-/// The faults of a service that the drill starts as an `[[app]]`. [`Fault::Outage`] and [`Fault::DeletedConsumer`] are in neither
-/// list.
+/// The faults of a service that the drill starts as an `[[app]]`. Those from [`Fault::Outage`] on are in neither list.
 pub const SERVICE_FAULTS: &[Fault] = &[
     Fault::CrashAfterDelivery,
     Fault::CrashBeforeCall,

@@ -7,6 +7,7 @@ const ALPHABET: &[u8] = b"bcdfghjkmnpqrstvwxz";
 pub struct OrderTemplate {
     subject: String,
     payload: String,
+    /// The first placeholder in the payload, or else in the subject. Other kinds of placeholders get values that are not followed.
     form: IdForm,
 }
 
@@ -34,8 +35,6 @@ pub enum TemplateError {
         "the payload or the subject needs a place for the ID of each order: {{id}}, {{uuid}} or {{number}}"
     )]
     NoPlaceholder,
-    #[error("an order has one ID: use only one of {{id}}, {{uuid}} and {{number}}")]
-    SeveralPlaceholders,
 }
 
 impl IdForm {
@@ -73,7 +72,7 @@ impl IdForm {
 
 impl OrderTemplate {
     /// # Errors
-    /// If the subject is invalid, or the placeholders are.
+    /// If the subject is invalid, or there is no placeholder.
     pub fn new(subject: &str, payload: &str) -> Result<Self, TemplateError> {
         let is_word = |word: &str| {
             !["", "*", ">"].contains(&word)
@@ -83,18 +82,15 @@ impl OrderTemplate {
         if !subject.split('.').all(is_word) {
             return Err(TemplateError::Subject);
         }
-        let is_used = |form: &IdForm| {
-            subject.contains(form.placeholder()) || payload.contains(form.placeholder())
-        };
-        match Vec::from_iter(IdForm::ALL.into_iter().filter(is_used))[..] {
-            [] => Err(TemplateError::NoPlaceholder),
-            [form] => Ok(Self {
-                subject: subject.to_owned(),
-                payload: payload.to_owned(),
-                form,
-            }),
-            _ => Err(TemplateError::SeveralPlaceholders),
-        }
+        let texts = format!("{payload} {subject}");
+        let places = IdForm::ALL.map(|form| Some((texts.find(form.placeholder())?, form)));
+        let first = places.into_iter().flatten().min_by_key(|(place, _)| *place);
+        let (_, form) = first.ok_or(TemplateError::NoPlaceholder)?;
+        Ok(Self {
+            subject: subject.to_owned(),
+            payload: payload.to_owned(),
+            form,
+        })
     }
 
     pub fn subject(&self) -> &str {
@@ -106,11 +102,19 @@ impl OrderTemplate {
     }
 
     pub(crate) fn order(&self, number: u64) -> Order {
-        let id = self.form.draw(number);
-        Order {
-            subject: self.subject.replace(self.form.placeholder(), &id),
-            payload: self.payload.replace(self.form.placeholder(), &id),
-            id,
+        let mut order = Order {
+            id: String::new(),
+            subject: self.subject.clone(),
+            payload: self.payload.clone(),
+        };
+        for form in IdForm::ALL {
+            let value = form.draw(number);
+            order.subject = order.subject.replace(form.placeholder(), &value);
+            order.payload = order.payload.replace(form.placeholder(), &value);
+            if form == self.form {
+                order.id = value;
+            }
         }
+        order
     }
 }

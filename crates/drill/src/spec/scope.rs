@@ -123,7 +123,7 @@ impl Scope {
     }
 
     /// An error about the whole step.
-    fn step_error(&self, message: impl Into<String>) -> SpecError {
+    pub(crate) fn step_error(&self, message: impl Into<String>) -> SpecError {
         SpecError {
             span: self.step.clone(),
             message: message.into(),

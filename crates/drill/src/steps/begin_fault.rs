@@ -4,8 +4,6 @@ use super::prelude::*;
 use crate::environment::FaultSettings;
 use crate::spec::{Fault, Time};
 
-/// The clients for Go and Python give up after two minutes.
-const OUTAGE: std::time::Duration = std::time::Duration::from_mins(3);
 const MAX_CALL: u64 = 1000;
 
 /// Let a standard fault hit the next messages of your clients
@@ -21,7 +19,9 @@ pub struct BeginFault {
     /// Which call to a dependency the fault hits, counted from the next delivery [default: 1]
     #[schemars(range(min = 1, max = MAX_CALL))]
     call: Option<At<u64>>,
-    /// Length of an `outage` [default: 3m]
+    /// Dependency of a `dependency-outage` [default: the one of the next call]
+    dependency: Option<String>,
+    /// Length of an `outage` or a `dependency-outage` [default: 3m, or 3s]
     #[serde(rename = "for")]
     length: Option<Time>,
 }
@@ -51,7 +51,8 @@ impl Action for BeginFault {
             fault: self.fault,
             app: self.app.as_deref().cloned(),
             call: self.call.as_deref().copied().unwrap_or(1),
-            length: self.length.map_or(OUTAGE, |length| *length),
+            dependency: self.dependency.clone(),
+            length: self.length.as_deref().copied(),
         };
         context.begin_fault(settings).await
     }

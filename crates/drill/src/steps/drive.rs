@@ -3,7 +3,8 @@
 use lifeboat_archive::internal::model::count;
 
 use super::prelude::*;
-use crate::spec::check_command;
+use crate::environment::DrivenOrders;
+use crate::spec::{Time, check_command};
 
 const MAX_ORDERS: u64 = 100_000;
 
@@ -19,6 +20,11 @@ pub struct Drive {
     /// Number of orders, which the command gets in `$LIFEBOAT_ORDERS`
     #[schemars(range(min = 1, max = MAX_ORDERS))]
     orders: At<u64>,
+    /// Run the command once for each order, at this interval, without waiting for the earlier ones [default: once for all]
+    every: Option<Time>,
+    /// Whether the drill is inconclusive if the service refuses an order although it is ready
+    #[serde(default)]
+    accepts_all: bool,
     /// Time limit [default: 60s]
     #[serde(default)]
     within: Within,
@@ -40,8 +46,15 @@ impl Action for Drive {
     }
 
     async fn run(&self, context: &DrillContext<'_>) -> Outcome {
-        context
-            .drive_orders(&self.command, *self.orders, *self.within)
-            .await
+        let orders = DrivenOrders {
+            command: &self.command,
+            count: *self.orders,
+            accepts_all: self.accepts_all,
+            within: *self.within,
+        };
+        match self.every {
+            Some(interval) => context.drive_orders_apart(orders, *interval).await,
+            None => context.drive_orders(orders).await.map(drop),
+        }
     }
 }

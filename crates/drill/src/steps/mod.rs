@@ -182,6 +182,7 @@ registry! {
     wait_app::WaitApp,
     send::Send,
     drive::Drive,
+    each_call::EachCall,
     wait_consumed::WaitConsumed,
     report_work::ReportWork,
     drop_message::DropMessage,

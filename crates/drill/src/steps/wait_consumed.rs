@@ -14,7 +14,7 @@ const DELIVERY_WITHIN: std::time::Duration = std::time::Duration::from_secs(2);
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WaitConsumed {
-    /// Time without progress after which the workers have stalled [default: 35s, and longer than `ack_wait`]
+    /// Time without progress after which the workers have stalled [default: 35s, or as long as their traffic needs]
     idle: Option<Time>,
     /// Time limit for workers that make progress [default: 5m]
     within: Option<Within>,

@@ -8,6 +8,8 @@ use aho_corasick::AhoCorasick;
 const LONG_ID: usize = 10;
 /// Shorter words of a message say too little about it.
 const MIN_WORD: usize = 5;
+const UUID_LENGTH: usize = 36;
+const MAX_MARKS: usize = 64;
 
 /// Searches for many IDs at once.
 #[derive(Debug)]
@@ -26,13 +28,17 @@ impl IdSearch {
         }
     }
 
-    /// Returns the IDs that occur as a whole: `order-1` is not in `order-17`.
     pub(crate) fn find(&self, bytes: &[u8]) -> BTreeSet<&str> {
+        self.occurrences(bytes).collect()
+    }
+
+    /// Returns an ID for each time that it occurs as a whole: `order-1` is not in `order-17`.
+    pub(crate) fn occurrences<'s>(&'s self, bytes: &[u8]) -> impl Iterator<Item = &'s str> {
         let matches = self
             .automaton
             .iter()
-            .flat_map(|automaton| automaton.find_overlapping_iter(bytes));
-        let whole = matches.filter(|found| {
+            .flat_map(move |automaton| automaton.find_overlapping_iter(bytes));
+        let whole = matches.filter(move |found| {
             let id = &bytes[found.range()];
             let continues = |edge: u8, neighbor: Option<&u8>| {
                 neighbor.is_some_and(|neighbor| {
@@ -43,10 +49,42 @@ impl IdSearch {
             !continues(id[0], bytes[..found.start()].last())
                 && !continues(id[id.len() - 1], bytes.get(found.end()))
         });
-        whole
-            .map(|found| self.ids[found.pattern().as_usize()].as_str())
-            .collect()
+        whole.map(|found| self.ids[found.pattern().as_usize()].as_str())
     }
+}
+
+/// The bytes by which a call shows that it concerns an order.
+#[derive(Debug)]
+pub(crate) struct IdMarks(Vec<Vec<u8>>);
+
+impl IdMarks {
+    pub(crate) fn of(id: &str) -> Self {
+        let mut marks = Self(Vec::new());
+        marks.add(id);
+        marks
+    }
+
+    pub(crate) fn add(&mut self, id: &str) {
+        if id.len() >= MIN_WORD && self.0.len() < MAX_MARKS && !self.occur_in(id.as_bytes()) {
+            self.0.push(id.into());
+            self.0.extend(binary_form(id));
+        }
+    }
+
+    pub(crate) fn occur_in(&self, bytes: &[u8]) -> bool {
+        let mut marks = self.0.iter();
+        marks.any(|mark| memchr::memmem::find(bytes, mark).is_some())
+    }
+}
+
+/// Drivers send a UUID as 16 bytes, and a large number as 8.
+pub(crate) fn binary_form(id: &str) -> Option<Vec<u8>> {
+    if id.len() == UUID_LENGTH {
+        let uuid = u128::from_str_radix(&id.replace('-', ""), 16).ok()?;
+        return Some(uuid.to_be_bytes().into());
+    }
+    let number = id.parse::<u64>().ok().filter(|_| id.len() >= LONG_ID)?;
+    Some(number.to_be_bytes().into())
 }
 
 /// Returns the words of a message that could be its ID.

@@ -1,5 +1,7 @@
 //! What subjects and responses mean in JetStream.
 
+use std::time::Duration;
+
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -7,7 +9,7 @@ use crate::history::{
     AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, Denial,
     PubAck, PublishOutcome,
 };
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_archive::internal::model::{Digest, parse_duration};
 use lifeboat_archive::internal::protocol::{Message, number, text};
 
 /// The subject to which a delivery is acknowledged.
@@ -45,16 +47,22 @@ impl AckSubject {
         })
     }
 
-    /// For a message that a client sends to this subject.
-    pub(crate) fn into_ack(self, message: &Message<'_>) -> AppAck {
-        let starts_with = |kind: &[u8; 4]| message.payload.starts_with(kind);
-        AppAck {
+    /// For a message that a client sends to this subject. Servers ignore a payload that they do not know.
+    pub(crate) fn into_ack(self, message: &Message<'_>) -> Option<AppAck> {
+        let payload = message.payload;
+        let is_final = matches!(payload, b"" | b"+ACK" | b"+OK")
+            || payload.starts_with(b"+NXT")
+            || payload.starts_with(b"+TERM");
+        let is_progress = payload == b"+WPI";
+        let rejection = payload.strip_prefix(b"-NAK");
+        (is_final || is_progress || rejection.is_some()).then(|| AppAck {
             consumer: self.consumer,
             sequence: self.sequence,
-            is_final: ![b"-NAK", b"+WPI"].into_iter().any(starts_with),
-            is_progress: starts_with(b"+WPI"),
+            is_final,
+            is_progress,
             attempt: Some(self.attempt),
-        }
+            delay_ms: rejection.and_then(parse_delay_ms),
+        })
     }
 
     /// For a message that has this subject for its reply.
@@ -73,19 +81,21 @@ impl AckSubject {
         }
     }
 
-    /// Returns the subject of a delivery again. Servers ignore its last token.
-    pub(crate) fn of(delivery: &AppDelivery) -> Option<String> {
-        let AppDelivery {
-            consumer: AppConsumer { stream, name },
-            attempt,
-            sequence,
-            ..
-        } = delivery;
-        let (number, time) = (delivery.number?, delivery.time_ns?);
-        Some(format!(
-            "$JS.ACK.{stream}.{name}.{attempt}.{sequence}.{number}.{time}.0"
-        ))
+    /// Returns a subject on which a consumer accepts a response to a pending message. Servers need only its sequence, and a
+    /// consumer sequence above the ack floor.
+    pub(crate) fn of_pending(consumer: &AppConsumer, sequence: u64, deliveries: u64) -> String {
+        let AppConsumer { stream, name } = consumer;
+        format!("$JS.ACK.{stream}.{name}.1.{sequence}.{deliveries}.0.0")
     }
+}
+
+/// Reads what follows `-NAK`: `{"delay": NANOSECONDS}`, or a duration such as `2s`.
+fn parse_delay_ms(options: &[u8]) -> Option<u64> {
+    let delay = match serde_json::from_slice::<Value>(options) {
+        Ok(options) => Duration::from_nanos(options["delay"].as_u64()?),
+        Err(_) => parse_duration(text(options).trim()).ok()?,
+    };
+    u64::try_from(delay.as_millis()).ok()
 }
 
 /// What a request is for.

@@ -2,6 +2,7 @@
 //!
 //! Only the response shows that a request was a publish. It is therefore recorded then, with the time at which it was sent.
 
+mod calls;
 mod contents;
 mod ids;
 pub(crate) mod jetstream;
@@ -10,8 +11,9 @@ mod pulls;
 mod requests;
 mod session;
 
+pub(crate) use calls::{CallName, CallReader};
 pub(crate) use contents::{Content, Contents};
-pub(crate) use ids::{IdSearch, words_of};
+pub(crate) use ids::{IdMarks, IdSearch, binary_form, words_of};
 pub(crate) use requests::Requests;
 pub(crate) use session::Session;
 

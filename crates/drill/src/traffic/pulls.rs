@@ -12,6 +12,8 @@ use lifeboat_archive::internal::protocol::{Message, number, text};
 /// Beyond this number of consumers, all are forgotten.
 const MAX_CONSUMERS: usize = 256;
 const HEARTBEAT: u16 = 100;
+/// nats.java sends a new pull request after three missed heartbeats, and looks for that at every third one.
+const MISSED_HEARTBEATS: u32 = 6;
 
 #[derive(Debug, Default)]
 pub(crate) struct Pulls {
@@ -80,6 +82,17 @@ impl Pulls {
         for pull in self.newest.values_mut() {
             pull.is_before_reconnect = true;
         }
+    }
+
+    /// How long a library can take to notice that its last pull request was lost.
+    pub(crate) fn longest_pause(&self, consumer: &AppConsumer) -> Duration {
+        let request = self
+            .newest
+            .get(consumer)
+            .map(|pull| parse(&pull.request))
+            .unwrap_or_default();
+        let time = |field| Duration::from_nanos(ConsumerRules(&request).limit(field).unwrap_or(0));
+        time("expires").max(time("idle_heartbeat").saturating_mul(MISSED_HEARTBEATS))
     }
 
     /// Returns nothing if the last pull request of a consumer is not remarkable.

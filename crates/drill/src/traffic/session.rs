@@ -129,7 +129,9 @@ impl Session {
 }
 
 fn acknowledge(subject: AckSubject, message: &Message<'_>, sink: Sink<'_>) {
-    let ack = subject.into_ack(message);
+    let Some(ack) = subject.into_ack(message) else {
+        return;
+    };
     let termination = message
         .payload
         .starts_with(b"+TERM")

@@ -6,6 +6,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_check::history::DeliveryGuarantee;
 use lifeboat_drill::internal::artifacts::create_run_directory;
 use lifeboat_engine::internal::config_files::read_all;
 
@@ -92,7 +93,11 @@ pub(super) fn describe_service(
             .map_or_else(|| Orders::Sent(options.send.clone()), Orders::Driven),
         work: options.work.clone(),
         dependencies: options.dependency.clone(),
-        is_exactly_once: options.delivery == Delivery::ExactlyOnce,
+        guarantee: match options.delivery {
+            Delivery::AtLeastOnce => DeliveryGuarantee::AtLeastOnce,
+            Delivery::AtMostOnce => DeliveryGuarantee::AtMostOnce,
+            Delivery::ExactlyOnce => DeliveryGuarantee::ExactlyOnce,
+        },
         is_ordered: options.ordered,
         definitions: definitions.collect::<Result<_, _>>()?,
         streams,

@@ -10,14 +10,13 @@ use lifeboat_harness::Runtime;
 
 use super::scenarios::find_binary;
 use crate::cli::DrillService;
+use crate::command::Outcome;
 use crate::command::paths::save_pipes;
 use crate::command::report_files::ReportFiles;
-use crate::command::{Failure, Outcome};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
 use crate::model::TestResult;
-use crate::service::{Obstacle, Profile, ServiceDrill, ServiceResults, Verdict};
-use lifeboat_check::history::read_history;
+use crate::service::{Batch, Obstacle, ServiceDrill, ServiceResults, Verdict};
 use runs::ServiceRunner;
 
 pub(crate) async fn run(mut options: DrillService) -> Outcome {
@@ -43,27 +42,32 @@ pub(crate) async fn run(mut options: DrillService) -> Outcome {
         shows_progress: !options.no_progress,
     };
 
-    let first = runner.run_without_fault().await?;
-    let history = read_history(&first.run.artifacts.join("history.jsonl"));
-    let profile = Profile::of(
-        &service,
-        &history.map_err(|error| Failure::new(Exit::Unexpected, error))?,
-    );
+    let (first, profile) = runner.run_without_fault().await?;
+    let has_passed = first.verdict() == Verdict::Pass;
     let are_requested = !options.fault.is_empty();
     let (mut drills, mut untried) = (Vec::new(), Vec::new());
     for drill in selected_faults(&options) {
         match drill.obstacle(&service, &profile, are_requested) {
-            _ if first.verdict() != Verdict::Pass => {
-                untried.push((drill, Obstacle::FailsWithoutFault))
-            }
+            _ if !has_passed => untried.push((drill, Obstacle::FailsWithoutFault)),
             Some(obstacle) => untried.push((drill, obstacle)),
             None => drills.push(drill),
         }
     }
+    if has_passed && !are_requested {
+        let others = ServiceDrill::ALL
+            .into_iter()
+            .filter(|drill| !drill.is_default());
+        untried.extend(others.map(|drill| (drill, Obstacle::NotRequested)));
+    }
+    let batches = if are_requested {
+        drills.into_iter().map(Batch::single).collect()
+    } else {
+        Batch::combine(&drills)
+    };
     let default_jobs = service.runs_alone(&profile).then_some(1);
     let jobs = options.jobs.map(usize::from).or(default_jobs);
     let mut rows = vec![first];
-    rows.extend(runner.run_all(&drills, &profile, jobs).await?);
+    rows.extend(runner.run_all(batches, &profile, jobs).await?);
     rows.sort_by_key(|row| row.drill);
 
     let results = ServiceResults {
@@ -72,8 +76,13 @@ pub(crate) async fn run(mut options: DrillService) -> Outcome {
         are_requested,
         has_work: service.work.is_some(),
         has_worker: profile.has_worker,
-        is_exactly_once: service.is_exactly_once,
+        guarantee: service.guarantee,
         has_dependencies: !service.dependencies.is_empty(),
+        bypassed: profile
+            .bypassed_dependencies()
+            .filter(|_| has_passed)
+            .cloned()
+            .collect(),
         directory: directory.clone(),
     };
     output::write(&results, reports, options.json)?;

@@ -5,7 +5,7 @@ use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::html_report::{HtmlReport, service_html};
 use crate::matrix::{SkipCause, SkippedDrill};
 use crate::report::{RunsReport, service as report};
-use crate::service::{ServiceDrill, ServiceResults, Verdict};
+use crate::service::ServiceResults;
 use crate::ui;
 
 pub(super) fn write(
@@ -20,11 +20,7 @@ pub(super) fn write(
         ui::wrap_indented(&report::text(results))
     })?;
 
-    let complete = results
-        .rows
-        .iter()
-        .filter(|row| row.verdict() != Verdict::Missed);
-    let runs = Vec::from_iter(complete.map(|row| row.run.clone()));
+    let runs = Vec::from_iter(results.rows.iter().map(|row| row.run.clone()));
     let skipped = skipped_drills(results);
     let all_runs = RunsReport {
         runs: &runs,
@@ -54,23 +50,26 @@ pub(super) fn write(
     })
 }
 
+/// A bypassed dependency makes the result unknown, so it is no allowed skip.
 fn skipped_drills(results: &ServiceResults) -> Vec<SkippedDrill> {
-    let skip = |drill: ServiceDrill, reason: String| SkippedDrill {
-        scenario: drill.name().to_owned(),
+    let skip = |name: &str, reason: String, allowed: bool| SkippedDrill {
+        scenario: name.to_owned(),
         server: results.rows.first().map(|row| row.run.server.clone()),
         cause: SkipCause::Machine,
         reason,
-        allowed: !results.are_requested,
+        allowed,
         planned_runs: 1,
     };
-    let missed = results
-        .rows
-        .iter()
-        .filter(|row| row.verdict() == Verdict::Missed);
-    let missed = missed.map(|row| skip(row.drill, row.delivery.missed_faults.join("; ")));
-    let untried = results
-        .untried
-        .iter()
-        .map(|(drill, obstacle)| skip(*drill, obstacle.to_string()));
-    missed.chain(untried).collect()
+    let untried = results.untried.iter();
+    let untried = untried
+        .map(|(drill, obstacle)| skip(drill.name(), obstacle.to_string(), !results.are_requested));
+    let bypassed = results.bypassed.iter();
+    let bypassed = bypassed.map(|name| {
+        skip(
+            &format!("calls to {name}"),
+            report::describe_bypass(name),
+            false,
+        )
+    });
+    untried.chain(bypassed).collect()
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use lifeboat_check::history::{TimedEvent, read_history};
 use lifeboat_drill::internal::access::remove_secrets;
 use lifeboat_wait::pause_for;
 use parking_lot::Mutex;
@@ -16,10 +17,11 @@ use crate::command::Failure;
 use crate::command::paths::cannot;
 use crate::drill::run_drill;
 use crate::environment::{DrillSettings, Silent};
+use crate::exit::Exit;
 use crate::report::service::explain;
 use crate::scenario::Source;
 use crate::scheduler::{ResourceCost, ResourcePool};
-use crate::service::{DrillRow, Profile, Service, ServiceDrill};
+use crate::service::{Batch, DrillRow, Profile, Service, ServiceDrill, Verdict, reached_calls};
 use crate::ui;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -31,99 +33,167 @@ pub(super) struct ServiceRunner<'a> {
     pub(super) shows_progress: bool,
 }
 
+struct FinishedRun {
+    batch: Batch,
+    row: DrillRow,
+    history: Vec<TimedEvent>,
+}
+
+/// The results of the faults so far.
+struct Tally {
+    faults: usize,
+    rows: Vec<DrillRow>,
+    /// The runs with several faults that have failed.
+    shared_failures: Vec<(Batch, DrillRow)>,
+    /// The runs whose service has exited beside other drills, which can have had its port.
+    collisions: Vec<Batch>,
+}
+
 impl ServiceRunner<'_> {
-    pub(super) async fn run_without_fault(&self) -> Result<DrillRow, Failure> {
-        let drill = ServiceDrill::NoFault;
-        let source = self.save(drill, &Profile::default())?;
+    pub(super) async fn run_without_fault(&self) -> Result<(DrillRow, Profile), Failure> {
+        let batch = Batch::single(ServiceDrill::NoFault);
+        let source = self.save(&batch, &Profile::default())?;
         ui::status(&format!(
             "starting the service on nats-server {}, first without a fault",
             self.settings.server.version
         ));
-        let row = self.run(drill, &source).await?;
-        announce(&row, "");
-        Ok(row)
+        let run = self.run(batch, &source).await?;
+        announce(&run.row, "");
+        Ok((run.row, Profile::of(self.service, &run.history)))
     }
 
-    /// A service that exits beside other drills runs again alone, because they can have had its port.
     pub(super) async fn run_all(
         &self,
-        drills: &[ServiceDrill],
+        batches: Vec<Batch>,
         profile: &Profile,
         jobs: Option<usize>,
     ) -> Result<Vec<DrillRow>, Failure> {
-        let sources = drills
-            .iter()
-            .map(|drill| Ok((*drill, self.save(*drill, profile)?)));
-        let mut sources: Vec<_> = sources.collect::<Result<_, Failure>>()?;
-        let mut rows = Vec::new();
-        if jobs != Some(1) && drills.len() > 1 {
-            let is_final = |row: &DrillRow| !row.may_be_collision();
-            self.run_together(&sources, jobs, is_final, &mut rows)
-                .await?;
-            sources.retain(|(drill, _)| rows.iter().all(|row| row.drill != *drill));
+        let mut tally = Tally {
+            faults: batches.iter().map(|batch| batch.faults.len()).sum(),
+            rows: Vec::new(),
+            shared_failures: Vec::new(),
+            collisions: Vec::new(),
+        };
+        for batch in batches.iter().filter(|batch| batch.is_shared()) {
+            for fault in &batch.faults {
+                self.save(&Batch::single(*fault), profile)?;
+            }
         }
-        self.run_together(&sources, Some(1), |_| true, &mut rows)
+        let jobs = if tally.faults == 1 { Some(1) } else { jobs };
+        self.run_together(batches, profile, jobs, &mut tally)
             .await?;
-        Ok(rows)
+        let collisions = std::mem::take(&mut tally.collisions);
+        self.run_together(collisions, profile, Some(1), &mut tally)
+            .await?;
+        Ok(tally.into_rows())
     }
 
     async fn run_together(
         &self,
-        sources: &[(ServiceDrill, Source)],
+        batches: Vec<Batch>,
+        profile: &Profile,
         jobs: Option<usize>,
-        is_final: impl Fn(&DrillRow) -> bool,
-        rows: &mut Vec<DrillRow>,
+        tally: &mut Tally,
     ) -> Result<(), Failure> {
-        let total = rows.len() + sources.len();
         let pool = ResourcePool::for_jobs(jobs);
         let unfinished = Mutex::new(BTreeSet::new());
-        let mut running =
-            FuturesUnordered::from_iter(sources.iter().map(async |(drill, source)| {
-                let _permit = pool.acquire(ResourceCost::of(&source.scenario)).await;
-                unfinished.lock().insert(*drill);
-                self.run(*drill, source).await
-            }));
+        let start = async |batch: Batch| {
+            let source = self.save(&batch, profile)?;
+            let _permit = pool.acquire(ResourceCost::of(&source.scenario)).await;
+            unfinished.lock().insert(batch.drill);
+            self.run(batch, &source).await
+        };
+        let mut running: FuturesUnordered<_> = batches.into_iter().map(&start).collect();
         loop {
-            let row = tokio::select! {
-                row = running.next() => row,
+            let run = tokio::select! {
+                run = running.next() => run,
                 () = pause_for(PROGRESS_INTERVAL), if self.shows_progress => {
                     let names: Vec<_> = unfinished.lock().iter().map(|drill| drill.name()).collect();
                     ui::status(&format!("waiting for {}", names.join(", ")));
                     continue;
                 }
             };
-            let Some(row) = row.transpose()? else {
+            let Some(FinishedRun {
+                batch,
+                row,
+                history,
+            }) = run.transpose()?
+            else {
                 return Ok(());
             };
-            unfinished.lock().remove(&row.drill);
-            if is_final(&row) {
-                announce(&row, &format!("[{}/{total}] ", rows.len() + 1));
-                rows.push(row);
+            unfinished.lock().remove(&batch.drill);
+            let name = batch.drill.name();
+            if jobs != Some(1) && row.may_be_collision() {
+                ui::status(&format!(
+                    "{name}: the service exited, so the drill will run again alone"
+                ));
+                tally.collisions.push(batch);
+            } else if !batch.is_shared() {
+                tally.add(row);
+            } else if row.is_flawless() {
+                let orders = self.service.count_orders(&batch, profile, &history);
+                for (fault, orders) in batch.faults.iter().zip(orders) {
+                    tally.add(row.share(*fault, orders));
+                }
             } else {
                 ui::status(&format!(
-                    "{}: the service exited, so the drill will run again alone",
-                    row.drill.name()
+                    "{name}: each of these faults now gets its own drill"
                 ));
+                running.extend(batch.faults.iter().copied().map(Batch::single).map(&start));
+                if row.verdict() == Verdict::Fail {
+                    tally.shared_failures.push((batch, row));
+                }
             }
         }
     }
 
-    fn save(&self, drill: ServiceDrill, profile: &Profile) -> Result<Source, Failure> {
-        let path = self.directory.join(format!("{}.toml", drill.name()));
-        let text = self.service.scenario(drill, profile);
-        create(&path, &remove_secrets(&text), 0o600)
-            .map_err(|error| cannot("write", &path, &error))?;
+    /// A drill that runs again has its file already.
+    fn save(&self, batch: &Batch, profile: &Profile) -> Result<Source, Failure> {
+        let path = self.directory.join(format!("{}.toml", batch.drill.name()));
+        let text = self.service.scenario(batch, profile);
+        if !path.exists() {
+            create(&path, &remove_secrets(&text), 0o600)
+                .map_err(|error| cannot("write", &path, &error))?;
+        }
         Ok(Source::parse(&path, text)?)
     }
 
-    async fn run(&self, drill: ServiceDrill, source: &Source) -> Result<DrillRow, Failure> {
+    async fn run(&self, batch: Batch, source: &Source) -> Result<FinishedRun, Failure> {
         let run = run_drill(source, &self.settings, Arc::new(Silent)).await?;
-        let delivery = run.delivery.clone().unwrap_or_default();
-        Ok(DrillRow {
-            drill,
+        let history = read_history(&run.artifacts.join("history.jsonl"));
+        let history = history.map_err(|error| Failure::new(Exit::Unexpected, error))?;
+        let row = DrillRow {
+            drill: batch.drill,
+            delivery: run.delivery.clone().unwrap_or_default(),
+            reached_calls: reached_calls(&history),
             run,
-            delivery,
+        };
+        Ok(FinishedRun {
+            batch,
+            row,
+            history,
         })
+    }
+}
+
+impl Tally {
+    fn add(&mut self, row: DrillRow) {
+        announce(&row, &format!("[{}/{}] ", self.rows.len() + 1, self.faults));
+        self.rows.push(row);
+    }
+
+    /// A run with several faults has its own row if none of them fails alone.
+    fn into_rows(mut self) -> Vec<DrillRow> {
+        for (batch, row) in self.shared_failures {
+            let mut singles = self
+                .rows
+                .iter()
+                .filter(|single| batch.faults.contains(&single.drill));
+            if singles.all(|single| single.verdict() != Verdict::Fail) {
+                self.rows.push(row);
+            }
+        }
+        self.rows
     }
 }
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from lifeboat_tests.bugs.bills import serve_bills
-from lifeboat_tests.bugs.table import OTHERS, PUBLISHED, Bug
+from lifeboat_tests.bugs.table import ERRORS, OTHERS, PUBLISHED, Bug
 from lifeboat_tests.paths import find_lifeboat
 from lifeboat_tests.readme import expect_shown
 
@@ -56,6 +56,10 @@ class Case:
             return f"exit code {code}"
         elif not any(self.bug.cause in (drill["cause"] or "") for drill in drills):
             return "another cause"
+        hits = [row["hits"] for row in result["calls"] if row["call"] == "PUT /bills"]
+        expected = dict.fromkeys(["single-failure", "lasting-failure"], self.bug.calls)
+        if self.bug.calls and hits != [expected]:
+            return f"the faults have hit {hits}"
         return compare_with_bills(drills, billed) if self.bug.bills else None
 
 
@@ -107,7 +111,7 @@ def run_case(case: Case, rounds: int) -> bool:
 
 
 def main() -> None:
-    bugs = {bug.service: bug for bug in PUBLISHED + OTHERS}
+    bugs = {bug.service: bug for bug in PUBLISHED + OTHERS + ERRORS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("versions", choices=["faulty", "fixed", "both"])
     parser.add_argument("--only", nargs="+", choices=bugs, default=list(bugs))

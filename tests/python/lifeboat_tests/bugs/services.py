@@ -11,31 +11,26 @@ import contextlib
 import json
 import signal
 import sys
-from collections.abc import Callable, Coroutine
 from pathlib import Path
 
 from nats.aio.msg import Msg
 from nats.js.api import ConsumerConfig
 
+from lifeboat_tests.bugs import errors  # noqa: F401 (it adds its services)
 from lifeboat_tests.bugs.shop import (
     ERRORS,
     NATS_ERRORS,
     RETRY_DELAY,
+    SERVICES,
     Shop,
     bill,
     bill_message,
     finish,
     order_of,
+    service,
 )
 
 MAX_DELIVER = 4
-Service = Callable[[Shop], Coroutine[None, None, None]]
-SERVICES: dict[str, Service] = {}
-
-
-def service(function: Service) -> Service:
-    SERVICES[function.__name__.replace("_", "-")] = function
-    return function
 
 
 @service
@@ -142,8 +137,9 @@ async def forgets_dead_letters(shop: Shop) -> None:
         except OSError:
             if not shop.is_fixed or message.metadata.num_delivered < MAX_DELIVER:
                 raise
-            await shop.js.publish("invoices.failed", message.data)
+            await shop.js.publish("dead.orders", message.data)
 
+    await shop.js.add_stream(name="DEAD", subjects=["dead.>"])
     await shop.work(work, max_deliver=MAX_DELIVER)
 
 
@@ -301,13 +297,12 @@ async def finish_together(batch: list[Msg]) -> None:
 @service
 async def terminates_after_an_error(shop: Shop) -> None:
     async for message in shop.messages():
-        for _ in range(2 if shop.is_fixed else 1):
-            with contextlib.suppress(OSError):
-                await bill_message(message)
-                await message.ack()
-                break
+        try:
+            await bill_message(message)
+        except OSError:
+            await (message.nak(RETRY_DELAY) if shop.is_fixed else message.term())
         else:
-            await message.term()
+            await message.ack()
 
 
 @service

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import json
 import os
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
 
@@ -45,12 +45,14 @@ async def bill_message(message: Msg) -> None:
 
 
 async def finish(message: Msg, work: Work) -> None:
-    """Acknowledges after the work, and asks for another attempt after an error."""
+    """Acknowledges after the work, retries an error, and drops a malformed message."""
     with contextlib.suppress(*NATS_ERRORS):
         try:
             await work(message)
         except ERRORS:
             await message.nak(RETRY_DELAY)
+        except json.JSONDecodeError:
+            await message.term()
         else:
             await message.ack()
 
@@ -98,3 +100,12 @@ class Shop:
     async def invoice(self, message: Msg) -> None:
         headers = {"Nats-Msg-Id": order_of(message)}
         await self.js.publish("invoices.new", message.data, 1, headers=headers)
+
+
+Service = Callable[[Shop], Coroutine[None, None, None]]
+SERVICES: dict[str, Service] = {}
+
+
+def service(function: Service) -> Service:
+    SERVICES[function.__name__.replace("_", "-")] = function
+    return function

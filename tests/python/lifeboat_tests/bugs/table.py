@@ -9,15 +9,18 @@ from dataclasses import dataclass
 class Bug:
     service: str
     fault: str
-    # Not set for a mistake that no fault shows.
+    # Not set for a service without a mistake.
     cause: str | None
     options: tuple[str, ...] = ()
     # Whether its work is bills. Otherwise it publishes invoices.
     bills: bool = True
     send: str = 'orders.new={"order": "{id}"}'
+    # How often each fault of the drill has to hit `PUT /bills`.
+    calls: int | None = None
 
 
 ONCE = ("--delivery", "exactly-once")
+AT_MOST_ONCE = ("--delivery", "at-most-once")
 EARLY = "before the work"
 
 PUBLISHED = [
@@ -27,7 +30,7 @@ PUBLISHED = [
     Bug("reads-abandoned-connection", "outage", "not reconnect", ("--outage", "4s")),
     Bug("acknowledges-before-sink", "failed-work", EARLY),
     Bug("acts-in-background", "crash", EARLY),
-    Bug("forgets-dead-letters", "poison-message", None),
+    Bug("forgets-dead-letters", "poison-message", "no dead letter"),
     Bug("scaler-ignores-redeliveries", "crash", "takes no messages"),
     Bug("stops-pulling-after-deployment", "deployment", "deleted its own consumer"),
     Bug("keeps-stale-cache", "disconnect", "watch again", send="$KV.settings.{id}=on"),
@@ -49,4 +52,16 @@ OTHERS = [
     Bug("sends-no-progress", "slow-job", "outlasted the ack_wait", ONCE),
     Bug("reorders-after-failure", "failed-work", "after a later one", ("--ordered",)),
     Bug("keeps-deleted-consumer", "deleted-consumer", "not create it again"),
+]
+
+ERRORS = [
+    Bug("ignores-last-call", "failed-work", "A call failed", calls=10),
+    Bug("ignores-error-after-retries", "failed-work", "A call failed", calls=1),
+    Bug("retries-without-delay", "dependency-outage", "Give each NAK a delay"),
+    Bug("exits-on-malformed-message", "malformed-message", "invalid JSON"),
+    Bug("exits-at-each-delivery", "poison-message", "each restart", ("--restart",)),
+    Bug("ignores-full-stream", "rejected-publish", "maximum messages", bills=False),
+    Bug("repeats-what-it-may-skip", "crash", "repeated the work", AT_MOST_ONCE),
+    Bug("publishes-for-some-orders", "lost-delivery", None),
+    Bug("responds-instead-of-acknowledging", "none", "never acknowledged"),
 ]

@@ -53,12 +53,13 @@ impl Items {
         false
     }
 
-    /// Counts the items that name none of these messages.
-    pub(super) fn count_unmatched<'j, 'a: 'j>(
+    /// Returns the items that name none of these messages.
+    pub(super) fn unmatched<'j, 'a: 'j>(
         &self,
         journeys: impl IntoIterator<Item = &'j Journey<'a>>,
-    ) -> usize {
+    ) -> Vec<Digest> {
         let names = BTreeSet::from_iter(journeys.into_iter().flat_map(Journey::names));
-        self.0.keys().filter(|item| !names.contains(item)).count()
+        let unmatched = self.0.keys().filter(|item| !names.contains(item));
+        unmatched.copied().collect()
     }
 }

@@ -5,19 +5,25 @@
 mod buckets;
 mod items;
 mod metrics;
+mod moment;
+mod onward;
+mod order;
 mod orders;
+mod poison;
 mod problem;
 mod publishers;
 mod reports;
 mod sequence;
 mod service;
 mod story;
+mod surroundings;
 mod timeline;
 mod wording;
 mod workers;
 
 pub use metrics::DeliveryMetrics;
-pub use story::{MessageStory, Moment, Party};
+pub use moment::{Moment, Party};
+pub use story::MessageStory;
 
 use super::draft::Draft;
 use super::state::Model;
@@ -40,6 +46,7 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
     workers::check(&service, &mut problems);
     reports::check(&service, &mut problems);
     orders::check(&service, &mut problems);
+    poison::check(&service, &mut problems);
     buckets::check(&service, &mut problems);
     if index.service.expects_order {
         sequence::check(&service, &mut problems);
@@ -51,9 +58,9 @@ pub(crate) fn check(model: &Model<'_>, report: &mut Draft) -> Option<DeliveryMet
                 .drill()
                 .not_checked("`ordered` was not checked, because the work was not reported");
         }
-        let needs_work = index.requires_evidence && expected == DeliveryGuarantee::ExactlyOnce;
+        let needs_work = index.requires_evidence && expected != DeliveryGuarantee::AtLeastOnce;
         if needs_work && !has_report && has_hidden_work(&service, &problems) {
-            report.drill().not_checked("`exactly-once` was not checked, because the work was not reported; report it with `processed` or `report_work`, or set `unchecked = \"anything\"`");
+            report.drill().not_checked(&format!("`{expected}` was not checked, because the work was not reported; report it with `processed` or `report_work`, or set `unchecked = \"anything\"`"));
         }
         if service.journeys().next().is_none()
             && !(service.uses_buckets && (has_report || index.service.has_orders))

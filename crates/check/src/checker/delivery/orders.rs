@@ -1,41 +1,16 @@
-//! Follows each ID through all messages that contain it, and compares that with the reported work.
-//!
-//! An order can be several messages: its retries in new envelopes, its later events, and what workers publish onward.
+//! Compares each order with the reported work.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::items::Items;
+use super::onward;
+use super::order::{Job, Message, Order, last_finished};
 use super::problem::{Cause, Gap, Harm, Problems, PublisherMistake};
 use super::reports::{cause_of_omission, cause_of_repeat};
-use super::service::{Service, ServiceStream};
-use crate::checker::index::{EventNumber, WorkReport};
-use crate::checker::state::{Entry, Fate, Journey, Work, Worker};
+use super::service::Service;
+use crate::checker::index::WorkReport;
+use crate::checker::state::{Entry, Fate};
 use crate::history::{AppEvent, SENDER};
-use lifeboat_archive::internal::model::Digest;
-
-/// If one in this many orders has an onward message, all need one. Only a few go to a stream for failures.
-const ONWARD_SHARE: usize = 3;
-
-struct Order<'s, 'a> {
-    id: &'a str,
-    item: Digest,
-    /// Oldest first, and never empty.
-    messages: Vec<Message<'s, 'a>>,
-}
-
-#[derive(Clone, Copy)]
-struct Message<'s, 'a> {
-    stream: &'s ServiceStream<'a>,
-    journey: &'s Journey<'a>,
-}
-
-/// A message that is meant for a worker.
-#[derive(Clone, Copy)]
-struct Job<'s, 'a> {
-    message: Message<'s, 'a>,
-    worker: &'s Worker<'a>,
-    work: Work,
-}
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     let index = &service.index.service;
@@ -63,79 +38,8 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
         }
     }
     if index.has_orders {
-        check_onward_messages(&orders, &accepted, problems);
+        onward::check(service, &orders, &accepted, problems);
     }
-}
-
-impl<'s, 'a> Order<'s, 'a> {
-    fn all(service: &'s Service<'a>) -> Vec<Self> {
-        let mut by_id: BTreeMap<&str, Vec<Message<'_, '_>>> = BTreeMap::new();
-        for stream in &service.streams {
-            for journey in &stream.journeys {
-                for id in &journey.ids {
-                    by_id
-                        .entry(id)
-                        .or_default()
-                        .push(Message { stream, journey });
-                }
-            }
-        }
-        by_id.retain(|_, messages| {
-            !messages
-                .iter()
-                .any(|message| service.is_poisoned(message.stream, message.journey))
-        });
-        let orders = by_id.into_iter().map(|(id, mut messages)| {
-            messages.sort_by_key(|message| message.journey.sent_at_us());
-            Self {
-                id,
-                item: Digest::of(id.as_bytes()),
-                messages,
-            }
-        });
-        orders.collect()
-    }
-
-    fn jobs(&self) -> Vec<Job<'s, 'a>> {
-        let jobs = self.messages.iter().flat_map(|message| {
-            message.stream.workers.iter().filter_map(|worker| {
-                Some(Job {
-                    message: *message,
-                    worker,
-                    work: worker.work(message.journey)?,
-                })
-            })
-        });
-        jobs.collect()
-    }
-
-    /// The stored messages with another subject than the first one.
-    fn onward_messages(&self) -> impl Iterator<Item = &Message<'s, 'a>> {
-        let first = self.messages[0].journey.subject();
-        let messages = self.messages.iter();
-        messages.filter(move |message| {
-            message.journey.subject() != first && !message.journey.entries.is_empty()
-        })
-    }
-}
-
-impl<'a> Job<'_, 'a> {
-    fn add_to(&self, problems: &mut Problems<'a>, harm: Harm, cause: Cause<'a>) {
-        let Message { stream, journey } = self.message;
-        problems.add(&stream.part_of(self.worker), journey, harm, cause);
-    }
-}
-
-/// Returns the job that was acknowledged last, and that event, if all were.
-fn last_finished<'s, 'a>(jobs: &[Job<'s, 'a>]) -> Option<(Job<'s, 'a>, EventNumber)> {
-    let finished = jobs.iter().map(|job| {
-        let Work::Acknowledged(event) = job.work else {
-            return None;
-        };
-        Some((*job, event))
-    });
-    let finished: Option<Vec<_>> = finished.collect();
-    finished?.into_iter().max_by_key(|(_, event)| *event)
 }
 
 /// A worker may do one piece of work for each subject of an order, such as `orders.created` and `orders.paid`.
@@ -229,47 +133,6 @@ fn check_unclaimed<'a>(
                 Cause::NoWorker
             };
             problems.add(&stream.part(), journey, Harm::Waiting, cause);
-        }
-    }
-}
-
-/// Compares the orders with each other, because their onward messages are work that the recording shows.
-fn check_onward_messages<'a>(
-    orders: &[Order<'_, 'a>],
-    accepted: &Items,
-    problems: &mut Problems<'a>,
-) {
-    let forwarded = orders
-        .iter()
-        .filter(|order| order.onward_messages().next().is_some());
-    if forwarded.count() * ONWARD_SHARE < orders.len() {
-        return;
-    }
-    problems.has_onward_work = !orders.is_empty();
-    for order in orders {
-        let jobs = order.jobs();
-        let mut subjects = BTreeSet::new();
-        for Message { stream, journey } in order.onward_messages() {
-            let is_repeat = !subjects.insert(journey.subject());
-            if is_repeat
-                && jobs
-                    .iter()
-                    .any(|job| job.worker.has_seen_twice(job.message.journey))
-            {
-                problems.add(
-                    &stream.part(),
-                    journey,
-                    Harm::StoredAgain,
-                    Cause::Publisher(PublisherMistake::ResultWithoutStableId),
-                );
-            }
-        }
-        if let Some((job, _)) = last_finished(&jobs)
-            && subjects.is_empty()
-            && accepted.count(&order.item) > 0
-            && !problems.omitted.contains(order.id)
-        {
-            job.add_to(problems, Harm::NotProcessed, Cause::AckBeforePublish);
         }
     }
 }

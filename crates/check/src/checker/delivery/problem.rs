@@ -25,6 +25,10 @@ pub(super) enum Harm {
     Overdue,
     /// A consumer has lost its position, and delivered the message again.
     Replayed,
+    /// The service exits whenever it gets the message.
+    Fatal,
+    /// The work of the message always fails, and the worker has kept it nowhere.
+    Dropped,
     /// The message was never stored, and the service has reported that to its caller.
     Refused,
     /// No worker selects the message, which can be meant for another service.
@@ -38,6 +42,7 @@ impl Harm {
     /// The kind of its finding, if it fails a drill.
     pub(super) fn failure(self, expected: DeliveryGuarantee) -> Option<FindingKind> {
         let forbids_repeats = expected != DeliveryGuarantee::AtLeastOnce;
+        let forbids_losses = expected != DeliveryGuarantee::AtMostOnce;
         match self {
             Self::StoredAgain => forbids_repeats.then_some(FindingKind::Duplicated),
             Self::ProcessedAgain | Self::Replayed => {
@@ -45,8 +50,11 @@ impl Harm {
             }
             Self::Overdue => Some(FindingKind::Redelivered),
             Self::Overtaken => Some(FindingKind::Reordered),
-            Self::NeverStored => Some(FindingKind::AppLost),
-            Self::GivenUp | Self::NotProcessed | Self::NeverDone => Some(FindingKind::Undelivered),
+            Self::NeverStored => forbids_losses.then_some(FindingKind::AppLost),
+            Self::GivenUp | Self::NotProcessed | Self::NeverDone | Self::Dropped => {
+                forbids_losses.then_some(FindingKind::Undelivered)
+            }
+            Self::Fatal => Some(FindingKind::AppExited),
             Self::Waiting => Some(FindingKind::AppStalled),
             Self::Refused | Self::Unselected | Self::PossibleRepeat | Self::Unknown => None,
         }
@@ -72,6 +80,11 @@ pub(super) enum Cause<'a> {
     StoppedPulling(PullState),
     BlockedByPoison,
     FailedWithPoison,
+    /// With the number of exits.
+    CrashLoop(usize),
+    /// With the name of the stream for dead letters.
+    NoDeadLetter(&'a str),
+    RetriesWithinOutage,
     NoWorker,
     ConsumerDeleted,
     NotRecreated,
@@ -84,11 +97,14 @@ pub(super) enum Cause<'a> {
     ConsumerInMemory,
     ConsumerExpires,
     ConsumerLost,
-    AckBeforeWork,
+    UnexplainedOmission,
+    AckBeforeCall,
+    IgnoredFailure,
     CrashAfterAck,
     TakenForRepeat,
     AckBeforePublish,
     NotIdempotent,
+    StoredTwice,
     CrashAfterWork,
     /// With the `ack_wait` of the consumer.
     SlowJob(Duration),
@@ -108,7 +124,7 @@ pub(super) enum PublisherMistake<'a> {
     NoAckRequested,
     NoRetry { error: &'a str },
     TooFewRetries { error: &'a str },
-    NeverSent,
+    NeverSent { order: Option<&'a str> },
     NoStream { subject: &'a str },
     ReusedId,
     RetryWithoutId,

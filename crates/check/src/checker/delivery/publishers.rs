@@ -39,7 +39,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     if service.has_only_buckets() && !service.index.service.processed.is_empty() {
         return;
     }
-    let unmatched = accepted.map_or(0, |mut items| {
+    let unmatched = accepted.map_or_else(Vec::new, |mut items| {
         // Those of them that no journey has are in buckets.
         items.retain(|item| {
             service
@@ -49,19 +49,16 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
                 .get(item)
                 .is_none_or(|id| id.messages.is_empty())
         });
-        items.count_unmatched(service.journeys().chain(&service.strays))
+        items.unmatched(service.journeys().chain(&service.strays))
     });
-    match is_understood {
-        true => problems.add_unrecorded(
-            unmatched,
-            Harm::NeverStored,
-            Cause::Publisher(PublisherMistake::NeverSent),
-        ),
-        false => problems.add_unrecorded(
-            unmatched,
-            Harm::Unknown,
-            Cause::Gap(Gap::UnknownItems("accepted")),
-        ),
+    if is_understood {
+        let ids = &service.index.service.ids;
+        let order = unmatched.iter().find_map(|item| Some(ids.get(item)?.text));
+        let cause = Cause::Publisher(PublisherMistake::NeverSent { order });
+        problems.add_unrecorded(unmatched.len(), Harm::NeverStored, cause);
+    } else {
+        let cause = Cause::Gap(Gap::UnknownItems("accepted"));
+        problems.add_unrecorded(unmatched.len(), Harm::Unknown, cause);
     }
 }
 
@@ -123,6 +120,9 @@ fn check_stream<'a>(
             Storage::Once => continue,
             Storage::Never | Storage::Unseen if !is_accepted => {
                 (Harm::Refused, Cause::Publisher(cause_of_absence(sending)))
+            }
+            Storage::Never if service.lacks_connection && service.index.service.stall.is_some() => {
+                (Harm::NeverStored, Cause::NotReconnected)
             }
             Storage::Never => (
                 Harm::NeverStored,

@@ -3,6 +3,7 @@
 use super::items::Items;
 use super::problem::{Cause, Gap, Harm, Problems};
 use super::service::{Service, ServiceStream};
+use super::timeline::Mishap;
 use crate::checker::index::WorkReport;
 use crate::checker::state::{Journey, Work, Worker};
 
@@ -38,7 +39,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
             }
         }
         problems.add_unrecorded(
-            items.count_unmatched(compared),
+            items.unmatched(compared).len(),
             Harm::Unknown,
             Cause::Gap(Gap::UnknownItems("processed")),
         );
@@ -96,15 +97,15 @@ pub(super) fn cause_of_omission<'a>(
     worker: &Worker<'a>,
     journey: &Journey<'a>,
 ) -> Cause<'a> {
-    let timeline = &service.timeline;
     if !worker.needs_acks() {
-        Cause::AckPolicy("none")
-    } else if timeline.is_acknowledged_only_as_repeat(worker, journey) {
-        Cause::TakenForRepeat
-    } else if timeline.has_end_soon_after_ack(worker, journey) {
-        Cause::CrashAfterAck
-    } else {
-        Cause::AckBeforeWork
+        return Cause::AckPolicy("none");
+    }
+    match service.timeline.mishap_of_ack(worker, journey) {
+        Some(Mishap::FailureBefore) => Cause::IgnoredFailure,
+        Some(Mishap::EarlierDelivery) => Cause::TakenForRepeat,
+        Some(Mishap::EndAfter) => Cause::CrashAfterAck,
+        Some(Mishap::FailureAfter) => Cause::AckBeforeCall,
+        None => Cause::UnexplainedOmission,
     }
 }
 
@@ -123,9 +124,9 @@ pub(super) fn cause_of_repeat<'a>(
         )
     } else if timeline.is_repeated_after_crash(worker, journey) {
         Some(Cause::CrashAfterWork)
+    } else if worker.has_received_again(journey) {
+        Some(Cause::NotIdempotent)
     } else {
-        worker
-            .has_seen_twice(journey)
-            .then_some(Cause::NotIdempotent)
+        worker.has_seen_twice(journey).then_some(Cause::StoredTwice)
     }
 }

@@ -6,6 +6,7 @@ use super::timeline::Timeline;
 use crate::checker::finding::Part;
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Journey, Model, Worker};
+use crate::history::{AppEvent, DRIVER, Event, SENDER};
 use crate::model::is_bucket;
 use lifeboat_archive::internal::model::Digest;
 
@@ -17,6 +18,8 @@ pub(super) struct Service<'a> {
     pub(super) timeline: Timeline<'a>,
     /// Whether an application has written to a bucket, or watched one.
     pub(super) uses_buckets: bool,
+    /// Whether a connection ended after the last fault, and none replaced it while the drill waited for the workers.
+    pub(super) lacks_connection: bool,
 }
 
 pub(super) struct ServiceStream<'a> {
@@ -59,6 +62,7 @@ impl<'a> Service<'a> {
             streams,
             strays: model.strays(&setbacks),
             timeline: Timeline::of(model.index),
+            lacks_connection: lacks_connection(model.index),
             uses_buckets: buckets.any(|check| !check.journeys(&setbacks).is_empty()),
         };
         service.identify_messages();
@@ -121,5 +125,32 @@ impl ServiceStream<'_> {
 
     pub(super) fn part_of(&self, worker: &Worker<'_>) -> Part {
         Part::consumer(self.name, worker.consumer().name)
+    }
+}
+
+fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
+    let disconnection = index.service.disconnections.last().copied();
+    let fault = index.faults.last().map(|fault| fault.start_event);
+    let Some(start) = fault.max(disconnection) else {
+        return false;
+    };
+    let end = index
+        .service
+        .stall
+        .map_or(index.events.len(), |stall| stall.event);
+    let mut opened = 0;
+    let mut closed = 0;
+    for timed in index.events.get(start..end).unwrap_or_default() {
+        if let Event::App { app, what } = &timed.event
+            && ![SENDER, DRIVER].contains(&app.as_str())
+        {
+            opened += u64::from(matches!(what, AppEvent::Connected { .. }));
+            closed += u64::from(*what == AppEvent::Disconnected);
+        }
+    }
+    match index.service.stall {
+        Some(_) => opened < closed,
+        // The test can have closed the connections itself, unless a fault has closed all.
+        None => opened == 0 && disconnection == Some(start),
     }
 }

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::moment::{Entry, Moment, Party};
 use super::problem::{Example, Harm, Problem};
 use super::service::Service;
+use super::surroundings::describe_surroundings;
 use crate::checker::finding::Part;
 use crate::checker::index::Attempt;
-use crate::history::{
-    AccountFact, AppAck, AppEvent, CallFate, DependencyCall, Event, InstanceChange, InstanceEvent,
-    PublishOutcome, SENDER, ServiceFact,
-};
+use crate::history::{AppAck, AppEvent, PublishOutcome, SENDER};
 use crate::model::FindingKind;
 
 /// A longer story loses its middle.
@@ -29,40 +28,6 @@ pub struct MessageStory {
     /// Oldest first. Empty if no message was recorded.
     pub moments: Vec<Moment>,
 }
-
-/// An event in a [`MessageStory`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
-pub struct Moment {
-    /// The time since the first moment.
-    pub milliseconds: u64,
-    /// Who acted.
-    pub from: Party,
-    /// Whom it concerned, which can be the same party.
-    pub to: Party,
-    /// What happened.
-    pub text: String,
-}
-
-/// Who takes part in a [`MessageStory`].
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Party {
-    /// The client that has published the message.
-    Publisher,
-    /// The NATS servers.
-    Servers,
-    /// The instances of the service that receive the message.
-    Worker,
-    /// A database or another service behind the worker.
-    Dependency,
-}
-
-/// A moment at its time in the history.
-type Entry = (u64, Moment);
 
 impl MessageStory {
     pub(super) fn of(service: &Service<'_>, problem: &Problem<'_>, kind: FindingKind) -> Self {
@@ -93,6 +58,8 @@ impl MessageStory {
             | Harm::Overtaken
             | Harm::Overdue
             | Harm::Replayed
+            | Harm::Fatal
+            | Harm::Dropped
             | Harm::Refused
             | Harm::Unselected
             | Harm::PossibleRepeat
@@ -101,7 +68,7 @@ impl MessageStory {
         Self {
             cause: format!("{name} was {harm}. {}", problem.cause),
             kind,
-            moments: shorten(entries),
+            moments: shorten(merge_repeats(&entries)),
         }
     }
 
@@ -109,26 +76,6 @@ impl MessageStory {
     pub fn lines(&self) -> Vec<String> {
         let line = |moment: &Moment| format!("{:>7}  {}", moment.time(), moment.text);
         self.moments.iter().map(line).collect()
-    }
-}
-
-impl Moment {
-    fn new(from: Party, to: Party, text: impl Into<String>) -> Self {
-        Self {
-            milliseconds: 0,
-            from,
-            to,
-            text: text.into(),
-        }
-    }
-
-    /// Its time as text, such as `1.25 s`.
-    pub fn time(&self) -> String {
-        format!(
-            "{}.{:02} s",
-            self.milliseconds / 1000,
-            self.milliseconds % 1000 / 10
-        )
     }
 }
 
@@ -196,6 +143,9 @@ fn describe_exchanges(service: &Service<'_>, example: &Example<'_>) -> Vec<Entry
     });
     let mut entries: Vec<Entry> = Vec::new();
     let mut receivers = BTreeMap::new();
+    let workers = service.streams.iter().flat_map(|stream| &stream.workers);
+    let stage = consumer.filter(|_| workers.count() > 1);
+    let stage = stage.map_or_else(String::new, |name| format!(" by consumer {name}"));
     for exchange in
         exchanges.filter(|exchange| consumer.is_some_and(|name| name == exchange.consumer))
     {
@@ -206,7 +156,10 @@ fn describe_exchanges(service: &Service<'_>, example: &Example<'_>) -> Vec<Entry
                 Moment::new(
                     Party::Servers,
                     Party::Worker,
-                    format!("delivered{again} to {}", worker_name(delivery.instance)),
+                    format!(
+                        "delivered{again}{stage} to {}",
+                        worker_name(delivery.instance)
+                    ),
                 )
             }
             AppEvent::DeliveryDropped(_) => Moment::new(
@@ -223,6 +176,12 @@ fn describe_exchanges(service: &Service<'_>, example: &Example<'_>) -> Vec<Entry
                 )
             }
             // It follows the acknowledgement that stands for the same response.
+            AppEvent::Terminated(AppAck { attempt: None, .. })
+                if !service.index.service.poisoned.is_empty() =>
+            {
+                entries.pop();
+                Moment::new(Party::Servers, Party::Servers, "terminated by the drill")
+            }
             _ => {
                 entries.pop();
                 Moment::new(Party::Worker, Party::Servers, "terminated by the worker")
@@ -250,121 +209,17 @@ fn worker_name(instance: Option<u32>) -> String {
     )
 }
 
-/// Returns the faults between the events of a message. If there are none, those next to them can explain its missing work.
-fn describe_surroundings(service: &Service<'_>, own: &[Entry], harm: Harm) -> Vec<Entry> {
-    let Some(((first_us, _), (last_us, _))) = own.first().zip(own.last()) else {
-        return Vec::new();
-    };
-    let poisoned = service.poisoned_order();
-    let events = service.index.events.iter();
-    let faults =
-        events.filter_map(|timed| Some((timed.at_us, describe_fault(&timed.event, poisoned)?)));
-    let (earlier, mut later): (Vec<_>, Vec<_>) = faults.partition(|(at_us, _)| at_us < first_us);
-    let during = later.partition_point(|(at_us, _)| at_us <= last_us);
-    let is_disruption =
-        |(_, moment): &Entry| moment.to == Party::Worker || moment.to == Party::Servers;
-    if harm == Harm::Waiting && later.is_empty() {
-        return Vec::from_iter(earlier.into_iter().rev().take(2));
-    }
-    if harm.is_omission() && !later[..during].iter().any(is_disruption) {
-        let next = later[during..].iter().position(is_disruption);
-        later.truncate(during + next.map_or(0, |position| position + 1));
-    } else {
-        later.truncate(during);
-    }
-    later
-}
-
-#[expect(clippy::wildcard_enum_match_arm, reason = "most events are no faults")]
-fn describe_fault(event: &Event, poisoned: Option<&str>) -> Option<Moment> {
-    match event {
-        Event::App {
-            what: AppEvent::Instance(instance),
-            ..
-        } => Some(describe_instance(instance)),
-        Event::App {
-            what: AppEvent::Called(call),
-            ..
-        } => Some(describe_call(call, poisoned)),
-        Event::App {
-            what: AppEvent::Exited { .. },
-            ..
-        } => Some(Moment::new(
-            Party::Worker,
-            Party::Worker,
-            "the service exited",
-        )),
-        Event::App {
-            what: AppEvent::ConsumerDeleted(consumer),
-            ..
-        } => Some(Moment::new(
-            Party::Worker,
-            Party::Servers,
-            format!("the service deleted consumer {}", consumer.name),
-        )),
-        Event::Account {
-            fact: AccountFact::Service(ServiceFact::Disconnected),
-        } => Some(Moment::new(
-            Party::Servers,
-            Party::Servers,
-            "a fault closed all connections",
-        )),
-        Event::FaultInjected { node } => Some(Moment::new(
-            Party::Servers,
-            Party::Servers,
-            format!("a fault stopped server {node}"),
-        )),
-        _ => None,
-    }
-}
-
-fn describe_instance(InstanceEvent { instance, change }: &InstanceEvent) -> Moment {
-    let verb = match change {
-        InstanceChange::Started => "started",
-        InstanceChange::Killed => "was killed",
-        InstanceChange::Terminated => "got SIGTERM",
-        InstanceChange::Exited { .. } => "exited",
-    };
-    Moment::new(
-        Party::Worker,
-        Party::Worker,
-        format!("worker {instance} {verb}"),
-    )
-}
-
-/// While an order is poisoned, only its calls fail.
-fn describe_call(
-    DependencyCall {
-        instance,
-        dependency,
-        fate,
-    }: &DependencyCall,
-    poisoned: Option<&str>,
-) -> Moment {
-    let (from, to, outcome) = match fate {
-        CallFate::RequestWithheld => (
-            Party::Worker,
-            Party::Dependency,
-            "and the call did not arrive",
-        ),
-        CallFate::ResponseWithheld => (
-            Party::Worker,
-            Party::Dependency,
-            "and the response did not arrive",
-        ),
-        CallFate::Delayed => (Party::Worker, Party::Dependency, "which was slow"),
-        CallFate::Failed => (Party::Dependency, Party::Worker, "and the call failed"),
-    };
-    let purpose = poisoned
-        .filter(|_| *fate == CallFate::Failed)
-        .map_or_else(String::new, |id| {
-            format!(" for the poisoned order {}", id.escape_debug())
-        });
-    Moment::new(
-        from,
-        to,
-        format!("worker {instance} called {dependency}{purpose}, {outcome}"),
-    )
+/// A library can repeat a failed call many times.
+fn merge_repeats(entries: &[Entry]) -> Vec<Entry> {
+    let runs = entries.chunk_by(|(_, first), (_, second)| first == second);
+    runs.map(|run| {
+        let (at_us, mut moment) = run[0].clone();
+        if run.len() > 1 {
+            moment.text = format!("{} ({} times)", moment.text, run.len());
+        }
+        (at_us, moment)
+    })
+    .collect()
 }
 
 fn shorten(mut entries: Vec<Entry>) -> Vec<Moment> {

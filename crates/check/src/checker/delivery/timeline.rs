@@ -1,10 +1,11 @@
 //! The deliveries of each message with the responses to them, and the crashes in between.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use crate::checker::index::{EventNumber, HistoryIndex};
 use crate::checker::state::{Journey, Worker};
-use crate::history::{AppAck, AppEvent, Event, InstanceChange};
+use crate::history::{AccountFact, AppEvent, CallFate, Event, InstanceChange, ServiceFact};
 
 /// A publish that has no response this long before a crash can have failed for another reason.
 const RESPONSE_WITHIN_US: u64 = 5_000_000;
@@ -18,7 +19,22 @@ pub(super) struct Timeline<'a> {
     /// When an instance was killed, or exited and was replaced.
     crashes: Vec<(EventNumber, u64)>,
     /// The same, and when one got SIGTERM.
-    ends_us: Vec<u64>,
+    ends: Vec<EventNumber>,
+    failed_calls: Vec<EventNumber>,
+    /// While a dependency was away.
+    outages: Vec<Range<EventNumber>>,
+}
+
+/// What has happened around the acknowledgement of a message whose work is missing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mishap {
+    /// A call failed between the delivery and its acknowledgement.
+    FailureBefore,
+    /// An instance ended while it can still have worked on the message.
+    EndAfter,
+    /// No fault hit the acknowledged delivery, but the worker had begun an earlier one.
+    EarlierDelivery,
+    FailureAfter,
 }
 
 /// A delivery, or a worker's response.
@@ -37,6 +53,12 @@ impl<'a> Timeline<'a> {
     pub(super) fn of(index: &HistoryIndex<'a>) -> Self {
         let mut timeline = Self::default();
         for (event, timed) in index.events.iter().enumerate() {
+            if let Event::Account {
+                fact: AccountFact::Service(fact),
+            } = &timed.event
+            {
+                timeline.follow_outages(event, fact);
+            }
             let Event::App { what, .. } = &timed.event else {
                 continue;
             };
@@ -51,8 +73,12 @@ impl<'a> Timeline<'a> {
                         timeline.crashes.push((event, timed.at_us));
                     }
                     if instance.change != InstanceChange::Started {
-                        timeline.ends_us.push(timed.at_us);
+                        timeline.ends.push(event);
                     }
+                    continue;
+                }
+                AppEvent::Called(call) if call.fate == CallFate::Failed => {
+                    timeline.failed_calls.push(event);
                     continue;
                 }
                 _ => continue,
@@ -65,6 +91,16 @@ impl<'a> Timeline<'a> {
             });
         }
         timeline
+    }
+
+    fn follow_outages(&mut self, event: EventNumber, fact: &ServiceFact) {
+        if let ServiceFact::DependencyLeft(_) = fact {
+            self.outages.push(event..EventNumber::MAX);
+        } else if let ServiceFact::DependencyReturned(_) = fact
+            && let Some(outage) = self.outages.last_mut()
+        {
+            outage.end = event;
+        }
     }
 
     pub(super) fn exchanges(&self, stream: &'a str, sequence: u64) -> &[Exchange<'a>] {
@@ -100,6 +136,23 @@ impl<'a> Timeline<'a> {
         })
     }
 
+    /// Whether a message was delivered again, but only while one dependency was away.
+    pub(super) fn is_retried_within_outage(
+        &self,
+        worker: &Worker<'a>,
+        journey: &Journey<'a>,
+    ) -> bool {
+        let entries = journey.entries.iter();
+        let repeats: Vec<_> = entries
+            .flat_map(|entry| self.of_worker(worker, entry.sequence))
+            .filter(|exchange| matches!(exchange.what, AppEvent::Delivered(_)))
+            .skip(1)
+            .collect();
+        let has_all =
+            |outage: &Range<_>| repeats.iter().all(|repeat| outage.contains(&repeat.event));
+        !repeats.is_empty() && self.outages.iter().any(has_all)
+    }
+
     /// Whether an instance crashed between two deliveries of a message.
     pub(super) fn is_repeated_after_crash(
         &self,
@@ -119,45 +172,42 @@ impl<'a> Timeline<'a> {
         })
     }
 
-    /// Whether the worker began a message, did not finish it, and acknowledged a later delivery although no fault hit that.
-    pub(super) fn is_acknowledged_only_as_repeat(
+    /// Looks at the first acknowledgement of a message. Later faults have their own messages, so they do not count.
+    pub(super) fn mishap_of_ack(
         &self,
         worker: &Worker<'a>,
         journey: &Journey<'a>,
-    ) -> bool {
-        let attempt = self
-            .first_ack(worker, journey)
-            .and_then(|(ack, _)| ack.attempt);
-        attempt > Some(1)
-            && worker.has_received_again(journey)
-            && !self.has_end_soon_after_ack(worker, journey)
-    }
-
-    /// Whether an instance ended while it can still have worked on a message that it had acknowledged.
-    pub(super) fn has_end_soon_after_ack(
-        &self,
-        worker: &Worker<'a>,
-        journey: &Journey<'a>,
-    ) -> bool {
-        self.first_ack(worker, journey)
-            .is_some_and(|(_, acked_us)| {
-                let span = acked_us..acked_us.saturating_add(WORK_WITHIN_US);
-                self.ends_us.iter().any(|at_us| span.contains(at_us))
-            })
-    }
-
-    fn first_ack(&self, worker: &Worker<'a>, journey: &Journey<'a>) -> Option<(&'a AppAck, u64)> {
-        let mut exchanges = journey
-            .entries
+    ) -> Option<Mishap> {
+        let index = worker.check.index;
+        let entries = journey.entries.iter();
+        let exchanges: Vec<_> = entries
+            .flat_map(|entry| self.of_worker(worker, entry.sequence))
+            .collect();
+        let position = exchanges
             .iter()
-            .flat_map(|entry| self.of_worker(worker, entry.sequence));
-        exchanges.find_map(|exchange| {
-            let AppEvent::Acked(ack) = exchange.what else {
-                return None;
-            };
-            ack.is_final
-                .then_some((ack, worker.check.index.events[exchange.event].at_us))
-        })
+            .position(|exchange| matches!(exchange.what, AppEvent::Acked(ack) if ack.is_final))?;
+        let acked = exchanges[position].event;
+        let deliveries: Vec<_> = exchanges[..position]
+            .iter()
+            .filter(|exchange| matches!(exchange.what, AppEvent::Delivered(_)))
+            .collect();
+        let delivered = deliveries.last()?.event;
+        let next_fault = index.service.end_of_fault(acked);
+        let latest_us = index.events[acked].at_us.saturating_add(WORK_WITHIN_US);
+        let follows = |event: &EventNumber| {
+            (acked..next_fault).contains(event) && index.events[*event].at_us < latest_us
+        };
+        let precedes = |event| (delivered..acked).contains(event);
+        if self.failed_calls.iter().any(precedes) {
+            Some(Mishap::FailureBefore)
+        } else if self.ends.iter().any(follows) {
+            Some(Mishap::EndAfter)
+        } else if deliveries.len() > 1 {
+            Some(Mishap::EarlierDelivery)
+        } else {
+            let has_failure = self.failed_calls.iter().any(follows);
+            has_failure.then_some(Mishap::FailureAfter)
+        }
     }
 
     /// Whether an instance crashed before it could learn what became of a publish.

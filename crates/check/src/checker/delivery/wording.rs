@@ -61,7 +61,8 @@ impl fmt::Display for Harm {
         f.write_str(match self {
             Self::NeverStored | Self::Refused => "never stored",
             Self::StoredAgain => "stored twice",
-            Self::GivenUp => "given up",
+            Self::GivenUp | Self::Dropped => "given up",
+            Self::Fatal => "fatal to the service",
             Self::Waiting => "still waiting at the end",
             Self::NotProcessed => "acknowledged, but not processed",
             Self::NeverDone => "accepted, but not processed",
@@ -119,6 +120,12 @@ impl fmt::Display for Cause<'_> {
                 Limit its attempts, and then terminate it or move it to another stream"),
             Self::FailedWithPoison => write!(f, "It failed together with another message whose work always fails, as in one batch. \
                 After an error, try each message alone"),
+            Self::CrashLoop(exits) => write!(f, "The service exited {exits} times, and each restart brought the message back. \
+                Catch the error, and terminate the message or move it to another stream"),
+            Self::NoDeadLetter(stream) => write!(f, "Its work always fails, and the service has published no dead letter to its stream {stream}. \
+                Publish one at the last delivery"),
+            Self::RetriesWithinOutage => write!(f, "All its deliveries fell into a short outage of a dependency. \
+                Give each NAK a delay, so that the attempts outlast the restart of a database"),
             Self::NoWorker => write!(f, "No consumer of the service selects the message. Check its subject, and the filter of the consumer"),
             Self::ConsumerDeleted => write!(f, "The service deleted its own consumer, as some libraries do when they unsubscribe or drain. \
                 Create the consumer separately, and only bind to it"),
@@ -158,10 +165,13 @@ impl fmt::Display for Cause<'_> {
             Self::ConsumerInMemory => write!(f, "The consumer is kept in memory, so a restart clears its position. Remove mem_storage"),
             Self::ConsumerExpires => write!(f, "The consumer has lost its position. An outage can outlast its inactive_threshold, so remove that setting"),
             Self::ConsumerLost => write!(f, "The consumer has lost its position. Give it three replicas, and do not delete it when a worker restarts"),
-            Self::AckBeforeWork => write!(f, "The worker acknowledged before the work, ignored its failure, or took the message for a repeat. \
+            Self::UnexplainedOmission => write!(f, "The worker acknowledged it, and the recording does not show why the work is missing. \
                 Acknowledge a message, and mark it as done, only after the work has succeeded"),
+            Self::AckBeforeCall => write!(f, "The worker acknowledged it before the work, and a call then failed. Acknowledge afterwards"),
+            Self::IgnoredFailure => write!(f, "A call failed, and the worker acknowledged the message anyway. Check the result of that call, and respond with a NAK after an error"),
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
-                Make the worker idempotent: store the message's ID with its result, and skip known IDs"),
+                Let the dependency reject the repeat: derive a unique key or an idempotency key from the message, or store its ID in the transaction of the work"),
+            Self::StoredTwice => write!(f, "The publisher has stored the message twice, and the worker did both. Give all attempts the same Nats-Msg-Id"),
             Self::RepeatedInReport => write!(f, "The consumer delivered the message only once, so the worker has repeated a call itself, or the report has too many items. \
                 Report each piece of work once; with several workers, report the work of each `consumer` separately"),
         }
@@ -178,8 +188,11 @@ impl fmt::Display for PublisherMistake<'_> {
                 Check the result of each publish, also of an asynchronous one, and retry with the same Nats-Msg-Id"),
             Self::TooFewRetries { error } => write!(f, "Every attempt of the publish failed ({error}), and the client stopped. \
                 Check the result of each publish, and retry for longer: an election can take ten seconds"),
-            Self::NeverSent => write!(f, "The service accepted messages that it never sent to a stream: a subject was wrong, or a closed connection lost its buffer. \
-                Accept a message only after the stream has acknowledged it"),
+            Self::NeverSent { order } => {
+                let example = order.map_or_else(String::new, |id| format!(", such as {}", id.escape_debug()));
+                write!(f, "The service accepted messages that it never sent to a stream{example}. \
+                    Accept a message only after a stream has acknowledged it, or keep it in an outbox until then")
+            }
             Self::NoStream { subject } => write!(f, "No stream listens on {}. Correct the subject, and check the result of each publish", subject.escape_debug()),
             Self::ReusedId => write!(f, "The client used one Nats-Msg-Id for different payloads, so the stream discarded them as duplicates. \
                 Give each message its own ID"),

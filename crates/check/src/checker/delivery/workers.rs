@@ -7,12 +7,11 @@ use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
 use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Work, Worker};
-use crate::history::{AppConsumer, AppEvent, DRIVER, Event, FaultKind, SENDER};
+use crate::history::{AppConsumer, FaultKind};
 use crate::model::ConsumerRules;
 use lifeboat_archive::internal::model::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
-    let lacks_connection = lacks_connection(service.index);
     for stream in &service.streams {
         check_unclaimed(stream, service.index, problems);
         for worker in &stream.workers {
@@ -21,7 +20,7 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
                 service,
                 stream,
                 worker,
-                cause_of_wait(worker, lacks_connection),
+                cause_of_wait(worker, service.lacks_connection),
                 problems,
             );
         }
@@ -91,6 +90,11 @@ fn check_worker<'a>(
             Some(_) if processed.contains(journey) => continue,
             Some(Work::Terminated | Work::Exhausted) if !index.service.poisoned.is_empty() => {
                 (Harm::GivenUp, Cause::FailedWithPoison)
+            }
+            Some(Work::Terminated | Work::Exhausted)
+                if service.timeline.is_retried_within_outage(worker, journey) =>
+            {
+                (Harm::GivenUp, Cause::RetriesWithinOutage)
             }
             Some(Work::Terminated) => (Harm::GivenUp, Cause::Terminated),
             Some(Work::Exhausted) => (Harm::GivenUp, cause_of_exhaustion(worker)),
@@ -185,11 +189,11 @@ fn cause_of_exhaustion<'a>(worker: &Worker<'a>) -> Cause<'a> {
 }
 
 fn cause_of_lost_position<'a>(worker: &Worker<'a>) -> Cause<'a> {
-    let mut faults = worker.check.index.service.standard_faults.values();
+    let service = &worker.check.index.service;
     match worker.config() {
         _ if worker.consumer().is_ephemeral() => Cause::EphemeralConsumer,
         _ if !worker.consumer().deleted.is_empty() && worker.is_gone() => Cause::ConsumerDeleted,
-        _ if faults.any(|fault| *fault == FaultKind::DeletedConsumer) && worker.is_gone() => {
+        _ if service.has_fault(FaultKind::DeletedConsumer) && worker.is_gone() => {
             Cause::NotRecreated
         }
         Some(config) if config.get("mem_storage") == Some(&Value::Bool(true)) => {
@@ -209,32 +213,4 @@ fn is_volatile(worker: &Worker<'_>) -> bool {
             cause_of_lost_position(worker),
             Cause::EphemeralConsumer | Cause::ConsumerInMemory
         )
-}
-
-/// Whether a connection ended after the last fault, and none replaced it while the drill waited for the workers.
-fn lacks_connection(index: &HistoryIndex<'_>) -> bool {
-    let disconnection = index.service.disconnections.last().copied();
-    let fault = index.faults.last().map(|fault| fault.start_event);
-    let Some(start) = fault.max(disconnection) else {
-        return false;
-    };
-    let end = index
-        .service
-        .stall
-        .map_or(index.events.len(), |stall| stall.event);
-    let mut opened = 0;
-    let mut closed = 0;
-    for timed in index.events.get(start..end).unwrap_or_default() {
-        if let Event::App { app, what } = &timed.event
-            && ![SENDER, DRIVER].contains(&app.as_str())
-        {
-            opened += u64::from(matches!(what, AppEvent::Connected { .. }));
-            closed += u64::from(*what == AppEvent::Disconnected);
-        }
-    }
-    match index.service.stall {
-        Some(_) => opened < closed,
-        // The test can have closed the connections itself, unless a fault has closed all.
-        None => opened == 0 && disconnection == Some(start),
-    }
 }

@@ -93,7 +93,28 @@ impl<'a> ServiceIndex<'a> {
             ServiceFact::LastPull { consumer, state } => {
                 self.last_pulls.insert(consumer, *state);
             }
+            ServiceFact::CallReached(_)
+            | ServiceFact::DependencyUsed { .. }
+            | ServiceFact::DependencyLeft(_)
+            | ServiceFact::DependencyReturned(_) => {}
         }
+    }
+
+    pub(crate) fn has_fault(&self, kind: FaultKind) -> bool {
+        self.standard_faults.values().any(|fault| *fault == kind)
+    }
+
+    pub(crate) fn first_fault(&self) -> Option<EventNumber> {
+        self.standard_faults.keys().next().copied()
+    }
+
+    /// Until when faults concern the message of an event: the next fault has its own messages. The first one has the earlier ones.
+    pub(crate) fn end_of_fault(&self, event: EventNumber) -> EventNumber {
+        let start = self
+            .first_fault()
+            .map_or(event, |first| event.max(first + 1));
+        let next = self.standard_faults.range(start..).next();
+        next.map_or(EventNumber::MAX, |(next, _)| *next)
     }
 
     /// The standard fault that began last before an event.

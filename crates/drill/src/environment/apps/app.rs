@@ -15,7 +15,7 @@ use super::recording::{Declarations, Recording, Wiring};
 use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
 use crate::environment::patience::wait_at_most;
-use crate::history::AppEvent;
+use crate::history::{AppEvent, ServiceFact};
 use crate::spec::AppSpec;
 use crate::traffic::Requests;
 
@@ -104,6 +104,11 @@ impl App {
         self.recording.held_messages(read)
     }
 
+    /// Notes that a fault can have left its messages unfinished.
+    pub(crate) fn set_back(&self) {
+        self.recording.set_back();
+    }
+
     pub(crate) fn urls(&self) -> Vec<String> {
         let proxies = self.proxies.lock();
         proxies.iter().flat_map(TappedProxies::urls).collect()
@@ -151,8 +156,14 @@ impl App {
     /// Stops it for good, and records the publishes that have no response.
     pub(crate) async fn end(&self) {
         let dependencies = std::mem::take(&mut *self.dependencies.lock());
-        if !dependencies.is_empty() {
-            self.record(AppEvent::CallsCounted(self.faults().calls()));
+        for proxy in &dependencies {
+            let extent = self
+                .faults()
+                .calls(|calls| calls.uses.get(&proxy.name).copied());
+            self.recording.record_fact(ServiceFact::DependencyUsed {
+                dependency: proxy.name.clone(),
+                extent: extent.unwrap_or_default(),
+            });
         }
         self.stop().await;
         let proxies = self.proxies.lock().take();

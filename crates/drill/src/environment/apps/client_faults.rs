@@ -211,6 +211,7 @@ impl Judge for Referee<'_> {
         }
         match effect {
             Effect::Drop => Treatment::Drop,
+            Effect::Reject => Treatment::Reject,
             Effect::Delay(time) => Treatment::Hold(Box::pin(pause_for(time))),
             Effect::Disconnect(outage) => {
                 state.disconnect(outage, self.app.record);

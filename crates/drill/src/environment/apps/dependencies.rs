@@ -1,28 +1,29 @@
 //! The proxies between an application and its databases or other services.
 //!
-//! They know no protocol. A call begins with the first bytes of the client after a response.
+//! A call begins with the first bytes of the client after a response.
 
 use std::io;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use lifeboat_harness::{Cue, Direction, Passage, Tap, TappedProxies};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::order_calls::Conversation;
 use super::recording::Recording;
-use super::service_faults::{CallTreatment, Request};
+use super::service_faults::CallTreatment;
 use crate::history::{AppEvent, CallFate, DependencyCall};
 use crate::spec::Dependency;
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
-/// Many clients of HTTP raise no error for a status, so a failure has to be one.
-const HTTP_FAILURE: &[u8] =
-    b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
 
 pub(super) struct DependencyProxy {
-    name: String,
+    pub(super) name: String,
+    /// What the application gets in place of the dependency's host.
+    host: String,
     proxies: TappedProxies,
 }
 
@@ -45,17 +46,16 @@ impl DependencyProxy {
         let (dependency, recording) = (name.clone(), Arc::clone(recording));
         let proxies = TappedProxies::bind_before(target, move || {
             Box::new(Connection {
-                dependency: dependency.clone(),
+                conversation: Conversation::new(dependency.clone()),
                 instance: recording.instances.newest().unwrap_or_default(),
                 recording: Arc::clone(&recording),
-                is_requesting: false,
-                is_http: false,
                 has_failed: false,
                 failure: Arc::default(),
             })
         });
         Ok(Self {
             name: name.clone(),
+            host: host_of_proxy(address).await,
             proxies: proxies.await.map_err(io::Error::other)?,
         })
     }
@@ -63,16 +63,29 @@ impl DependencyProxy {
     /// The variable that leads an application to it.
     pub(super) fn variable(&self) -> Option<(String, String)> {
         let address = self.proxies.addresses().first()?;
-        Some((self.name.clone(), address.to_string()))
+        Some((
+            self.name.clone(),
+            format!("{}:{}", self.host, address.port()),
+        ))
+    }
+}
+
+/// A client checks the certificate against the host that it was given. So a name stays if it leads to the proxy too.
+async fn host_of_proxy(address: &str) -> String {
+    let resolved = timeout(CONNECTS_WITHIN, lookup_host(address)).await;
+    let mut addresses = resolved.into_iter().flatten().flatten();
+    match address.rsplit_once(':') {
+        Some((host, _)) if addresses.any(|address| address.ip() == Ipv4Addr::LOCALHOST) => {
+            host.to_owned()
+        }
+        Some(_) | None => Ipv4Addr::LOCALHOST.to_string(),
     }
 }
 
 struct Connection {
-    dependency: String,
+    conversation: Conversation,
     instance: u32,
     recording: Arc<Recording>,
-    is_requesting: bool,
-    is_http: bool,
     has_failed: bool,
     failure: Arc<Notify>,
 }
@@ -81,8 +94,9 @@ impl Connection {
     fn record(&self, fate: CallFate) {
         self.recording.record(AppEvent::Called(DependencyCall {
             instance: self.instance,
-            dependency: self.dependency.clone(),
+            dependency: self.conversation.dependency.clone(),
             fate,
+            words: self.conversation.words(),
         }));
     }
 }
@@ -93,18 +107,10 @@ impl Tap for Connection {
     fn client_receives(&mut self, _bytes: &[u8]) {}
 
     fn intercept(&mut self, direction: Direction, bytes: &[u8]) -> Option<Vec<Passage>> {
-        let line = bytes.split(|byte| *byte == b'\r').next();
-        self.is_http |= line.is_some_and(|line| line.ends_with(b" HTTP/1.1"));
-        let was_requesting =
-            std::mem::replace(&mut self.is_requesting, direction == Direction::Forward);
         let faults = &self.recording.service_faults;
         let treatment = match direction {
-            Direction::Forward => faults.treat_request(&Request {
-                bytes,
-                is_new: !was_requesting,
-                is_http: self.is_http,
-            }),
-            Direction::Backward => faults.treat_response(),
+            Direction::Forward => faults.treat_request(&mut self.conversation, bytes),
+            Direction::Backward => faults.treat_response(&mut self.conversation, bytes),
         };
         match treatment {
             CallTreatment::Pass => None,
@@ -122,19 +128,20 @@ impl Tap for Connection {
     }
 
     fn disconnection(&mut self) -> Cue {
-        let mut resets = self.recording.service_faults.resets();
+        let faults = &self.recording.service_faults;
+        let reset = faults.disconnection(self.conversation.dependency.clone());
         let failure = Arc::clone(&self.failure);
         Box::pin(async move {
             tokio::select! {
-                _reset = resets.changed() => {}
+                () = reset => {}
                 () = failure.notified() => {}
             }
         })
     }
 
     fn farewell(&mut self) -> &'static [u8] {
-        if self.has_failed && self.is_http {
-            HTTP_FAILURE
+        if self.has_failed {
+            self.conversation.reader.failure()
         } else {
             &[]
         }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use super::app::App;
 use super::client_faults::ClientFaults;
 use super::guests::Guests;
+use super::order_calls::OrderCalls;
 use super::recording::Wiring;
 use crate::checker::Activity;
 use crate::environment::step_error::{Outcome, failed, not_run};
@@ -38,6 +39,12 @@ impl Apps {
 
     pub(crate) fn faults(&self) -> &ClientFaults {
         &self.wiring.faults
+    }
+
+    pub(crate) fn change_calls(&self, change: impl Fn(&mut OrderCalls)) {
+        for app in self.named() {
+            app.faults().calls(&change);
+        }
     }
 
     /// Adds up a count of all applications.

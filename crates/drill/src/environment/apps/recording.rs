@@ -14,7 +14,9 @@ use super::instances::Instances;
 use super::login::{explain, is_refusal};
 use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
-use crate::history::{AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome, SENDER};
+use crate::history::{
+    AccountFact, AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome, SENDER, ServiceFact,
+};
 use crate::interception::Interceptor;
 use crate::spec::{AppSpec, StreamSpec};
 use crate::traffic::{Contents, Requests, Session};
@@ -147,7 +149,18 @@ impl Recording {
     }
 
     pub(super) fn record(&self, what: AppEvent) {
-        self.write(&mut self.state.lock().activity, what);
+        let state = &mut *self.state.lock();
+        state.held.add(self.history.now_us(), &what);
+        self.write(&mut state.activity, what);
+    }
+
+    pub(super) fn record_fact(&self, fact: ServiceFact) {
+        let fact = AccountFact::Service(fact);
+        self.history.record(Event::Account { fact });
+    }
+
+    pub(super) fn set_back(&self) {
+        self.state.lock().held.set_back(self.history.now_us());
     }
 
     pub(super) fn activity<T>(&self, read: impl FnOnce(&Activity) -> T) -> T {

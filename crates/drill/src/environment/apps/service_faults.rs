@@ -1,7 +1,7 @@
 //! Decides what a fault of a service does to each of its messages and calls. `faults::service` does the rest.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lifeboat_harness::Cue;
 use lifeboat_wait::pause_for;
@@ -9,60 +9,21 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::instances::Instances;
+use super::order_calls::{Conversation, OrderCalls, Piece};
+use super::plan::{CrashPoint, Hit, Plan};
 use super::poison::Poison;
-use crate::history::{AppConsumer, AppDelivery, AppEvent, CallFate};
+use crate::history::{AppDelivery, AppEvent, CallFate, CallFault};
 use crate::interception::{Candidate, Treatment};
 use crate::spec::MessageKind;
 use lifeboat_archive::internal::protocol::Message;
 
-/// Go's `database/sql` hides two closed connections from its caller. After this many, the work may succeed.
-const MAX_FAILED_CALLS: u64 = 3;
 /// The finished messages that show how many calls each one needs.
 const MEASURED_MESSAGES: u64 = 3;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Plan {
-    Crash(CrashPoint),
-    /// Hits at a delivery, and slows all calls from the start.
-    SlowWork {
-        deliveries: u64,
-    },
-    /// Withholds the response to this call.
-    SlowJob {
-        call: u64,
-    },
-    FailedWork {
-        call: u64,
-    },
-    Poison,
-}
-
-/// Calls count from the first delivery during the fault, and from 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CrashPoint {
-    AfterDelivery,
-    BeforeCall(u64),
-    AfterCall(u64),
-    AfterPublish,
-    BeforeAcknowledgement,
-    AfterAcknowledgement,
-}
-
-/// Where a fault has hit.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Hit {
-    /// The consumer of the newest delivery.
-    pub(crate) consumer: Option<AppConsumer>,
-    pub(crate) poisoned: Option<AppDelivery>,
-}
-
-/// A piece of a request to a dependency.
-pub(super) struct Request<'a> {
-    pub(super) bytes: &'a [u8],
-    /// Whether it is the first piece.
-    pub(super) is_new: bool,
-    pub(super) is_http: bool,
-}
+/// A worker has given up if it makes no call for this time after a failure.
+const SILENCE: Duration = Duration::from_millis(2500);
+/// From this many failures on, a library is repeating the call, and its pauses grow.
+const RETRIES: u64 = 3;
+const SILENCE_BETWEEN_RETRIES: Duration = Duration::from_secs(10);
 
 /// What happens to a piece of a request or a response.
 pub(super) enum CallTreatment {
@@ -79,27 +40,36 @@ pub(crate) struct ServiceFaults {
     delay: watch::Sender<Option<Duration>>,
     /// Closes all connections to dependencies.
     resets: watch::Sender<()>,
+    /// The dependency that is away.
+    absence: watch::Sender<Option<String>>,
 }
 
 #[derive(Default)]
 struct State {
     fault: Option<Fault>,
-    has_delivery: bool,
-    /// Since the first delivery of the drill.
-    calls: u64,
+    calls: OrderCalls,
+    /// The number of calls before the first delivery of the drill.
+    calls_before_work: Option<u64>,
     responses: u64,
 }
 
 struct Fault {
     plan: Plan,
     hit: watch::Sender<Option<Hit>>,
-    consumer: Option<AppConsumer>,
+    delivery: Option<AppDelivery>,
     deliveries: u64,
-    calls: u64,
-    failed_calls: u64,
+    calls_before_delivery: Option<u64>,
+    failures: Option<Failures>,
     /// Whether nothing that the service sends arrives any more. SIGSTOP does not reach a container.
     is_cut_off: bool,
     poison: Poison,
+}
+
+/// A lasting failure, while it lasts.
+struct Failures {
+    dependency: String,
+    count: u64,
+    last_at: Instant,
 }
 
 impl Fault {
@@ -107,16 +77,36 @@ impl Fault {
         self.hit.borrow().is_some()
     }
 
-    /// Returns whether it is the first time.
-    fn strike(&self) -> bool {
-        let is_first = !self.has_hit();
-        if is_first {
-            self.hit.send_replace(Some(Hit {
-                consumer: self.consumer.clone(),
-                poisoned: self.poison.victim.clone(),
-            }));
+    /// Only the first hit counts.
+    fn strike(&self, hit: Hit) {
+        if !self.has_hit() {
+            let delivery = self.delivery.clone();
+            self.hit.send_replace(Some(Hit { delivery, ..hit }));
         }
-        is_first
+    }
+
+    /// Returns the fault of a call if this piece is its aim.
+    fn strike_call(
+        &self,
+        piece: &Piece,
+        faults: &[CallFault],
+        calls: &OrderCalls,
+    ) -> Option<CallFault> {
+        let Plan::Call(fault, aim) = &self.plan else {
+            return None;
+        };
+        if self.has_hit()
+            || !faults.contains(fault)
+            || !aim.matches(piece, self.calls_before_delivery)
+        {
+            return None;
+        }
+        self.strike(Hit {
+            position: piece.position.clone(),
+            is_during_work: calls.is_working(),
+            ..Hit::default()
+        });
+        Some(*fault)
     }
 }
 
@@ -127,6 +117,7 @@ impl ServiceFaults {
             state: Mutex::default(),
             delay: watch::Sender::default(),
             resets: watch::Sender::default(),
+            absence: watch::Sender::default(),
         }
     }
 
@@ -134,13 +125,15 @@ impl ServiceFaults {
     pub(crate) fn begin(&self, plan: Plan) -> watch::Receiver<Option<Hit>> {
         let (hit, receiver) = watch::channel(None);
         self.delay.send_replace(None);
-        self.state.lock().fault = Some(Fault {
+        let mut state = self.state.lock();
+        state.calls.forget_deliveries();
+        state.fault = Some(Fault {
             plan,
             hit,
-            consumer: None,
+            delivery: None,
             deliveries: 0,
-            calls: 0,
-            failed_calls: 0,
+            calls_before_delivery: None,
+            failures: None,
             is_cut_off: false,
             poison: Poison::default(),
         });
@@ -149,7 +142,20 @@ impl ServiceFaults {
 
     pub(crate) fn end(&self) {
         self.state.lock().fault = None;
+        self.absence.send_replace(None);
         self.set_delay(Duration::ZERO);
+    }
+
+    pub(crate) fn end_unless_hit(&self) {
+        if self
+            .state
+            .lock()
+            .fault
+            .take_if(|fault| !fault.has_hit())
+            .is_some()
+        {
+            self.end();
+        }
     }
 
     pub(crate) fn set_delay(&self, delay: Duration) {
@@ -167,16 +173,59 @@ impl ServiceFaults {
         self.resets.send_replace(());
     }
 
-    pub(super) fn resets(&self) -> watch::Receiver<()> {
-        self.resets.subscribe()
+    /// When a fault closes a connection to a dependency.
+    pub(super) fn disconnection(&self, dependency: String) -> Cue {
+        let (mut resets, mut absence) = (self.resets.subscribe(), self.absence.subscribe());
+        Box::pin(async move {
+            tokio::select! {
+                _reset = resets.changed() => {}
+                _absent = absence.wait_for(|absent| absent.as_ref() == Some(&dependency)) => {}
+            }
+        })
     }
 
     pub(super) fn is_active(&self) -> bool {
         self.state.lock().fault.is_some()
     }
 
-    pub(crate) fn calls(&self) -> u64 {
-        self.state.lock().calls
+    /// Whether the current fault depends on how long the service waits.
+    pub(crate) fn depends_on_time(&self) -> bool {
+        let state = self.state.lock();
+        matches!(
+            state.fault.as_ref().map(|fault| &fault.plan),
+            Some(Plan::SlowWork { .. } | Plan::Outage { .. } | Plan::Call(..))
+        )
+    }
+
+    /// Whether calls still fail, because the worker has neither responded nor given up.
+    pub(crate) fn is_failing(&self) -> bool {
+        let state = self.state.lock();
+        let failures = state
+            .fault
+            .as_ref()
+            .and_then(|fault| fault.failures.as_ref());
+        failures.is_some_and(|failures| {
+            let silence = if failures.count < RETRIES {
+                SILENCE
+            } else {
+                SILENCE_BETWEEN_RETRIES
+            };
+            failures.last_at.elapsed() < silence
+        })
+    }
+
+    pub(crate) fn calls<T>(&self, access: impl FnOnce(&mut OrderCalls) -> T) -> T {
+        access(&mut self.state.lock().calls)
+    }
+
+    /// The first deliveries of the messages that can't be done while the fault lasts.
+    pub(crate) fn poisoned(&self) -> Vec<AppDelivery> {
+        let state = self.state.lock();
+        state
+            .fault
+            .as_ref()
+            .map(|fault| fault.poison.victims.clone())
+            .unwrap_or_default()
     }
 
     fn freeze(&self, fault: &mut Fault) {
@@ -184,18 +233,24 @@ impl ServiceFaults {
         self.instances.freeze();
     }
 
-    /// Follows what the service has received and sent.
+    /// Follows what the service has received and sent. A response or a redelivery ends the attempt whose calls fail.
     pub(super) fn observe(&self, event: &AppEvent) {
-        if let AppEvent::Delivered(_) = event {
-            self.state.lock().has_delivery = true;
+        let state = &mut *self.state.lock();
+        let ends_attempt = if let AppEvent::Delivered(delivery) = event {
+            state.calls_before_work.get_or_insert(state.calls.count);
+            state.calls.add_delivery();
+            delivery.attempt > 1
         } else if let AppEvent::Acked(ack) = event
             && !ack.is_progress
         {
-            let state = &mut *self.state.lock();
             state.responses += 1;
-            if let Some(fault) = state.fault.as_mut().filter(|fault| fault.failed_calls > 0) {
-                fault.failed_calls = MAX_FAILED_CALLS;
-            }
+            state.calls.add_response();
+            true
+        } else {
+            false
+        };
+        if let Some(fault) = state.fault.as_mut().filter(|_| ends_attempt) {
+            fault.failures = None;
         }
     }
 
@@ -205,8 +260,8 @@ impl ServiceFaults {
         candidate: &Candidate,
         message: &Message<'_>,
     ) -> Option<Treatment> {
-        let mut state = self.state.lock();
-        let fault = state.fault.as_mut()?;
+        let State { fault, calls, .. } = &mut *self.state.lock();
+        let fault = fault.as_mut()?;
         if fault.is_cut_off {
             let is_outgoing = matches!(
                 candidate.kind,
@@ -216,98 +271,138 @@ impl ServiceFaults {
         }
         if let Some(delivery) = &candidate.delivery {
             fault.deliveries += 1;
-            fault.consumer = Some(delivery.consumer.clone());
-            if fault.plan == Plan::Poison {
-                fault.poison.add(delivery, message);
+            fault.delivery = Some(delivery.clone());
+            fault.calls_before_delivery.get_or_insert(calls.count);
+            match fault.plan {
+                Plan::Poison => fault.poison.add(delivery, message, calls),
+                Plan::Malformed => {
+                    let malformed_payload = fault.poison.add_or_cut(delivery, message);
+                    fault.strike(Hit {
+                        malformed_payload,
+                        ..Hit::default()
+                    });
+                }
+                Plan::SlowWork { deliveries } if fault.deliveries >= deliveries => {
+                    fault.strike(Hit::default())
+                }
+                Plan::SlowWork { .. } | Plan::Crash(_) | Plan::Call(..) | Plan::Outage { .. } => {}
             }
         }
-        let crash = match (fault.plan, candidate.kind) {
-            (Plan::Crash(CrashPoint::AfterDelivery), MessageKind::Delivery)
-            | (Plan::Crash(CrashPoint::AfterPublish), MessageKind::Acknowledgement)
-            | (Plan::Crash(CrashPoint::AfterAcknowledgement), MessageKind::WorkerAcknowledgement) => {
+        let Plan::Crash(point) = fault.plan else {
+            return None;
+        };
+        let treatment = match (point, candidate.kind) {
+            (CrashPoint::AfterDelivery, MessageKind::Delivery)
+            | (CrashPoint::AfterPublish, MessageKind::Acknowledgement)
+            | (CrashPoint::AfterAcknowledgement, MessageKind::WorkerAcknowledgement) => {
                 Treatment::Pass
             }
-            (
-                Plan::Crash(CrashPoint::BeforeAcknowledgement),
-                MessageKind::WorkerAcknowledgement,
-            ) => Treatment::Drop,
-            (Plan::SlowWork { deliveries }, MessageKind::Delivery)
-                if fault.deliveries >= deliveries =>
-            {
-                fault.strike();
-                return None;
+            (CrashPoint::BeforeAcknowledgement, MessageKind::WorkerAcknowledgement) => {
+                Treatment::Drop
             }
             _ => return None,
         };
         self.freeze(fault);
-        fault.strike();
-        Some(crash)
+        fault.strike(Hit::default());
+        Some(treatment)
     }
 
-    pub(super) fn treat_request(&self, request: &Request<'_>) -> CallTreatment {
-        let is_new = request.is_new;
+    pub(super) fn treat_request(
+        &self,
+        conversation: &mut Conversation,
+        bytes: &[u8],
+    ) -> CallTreatment {
         let state = &mut *self.state.lock();
-        state.calls += u64::from(is_new && state.has_delivery);
+        let piece = state.calls.add_request_bytes(conversation, bytes);
+        let calls_of_message = state.calls_of_message();
         let Some(fault) = &mut state.fault else {
             return CallTreatment::Pass;
         };
-        fault.calls += u64::from(is_new && fault.deliveries > 0);
-        match fault.plan {
-            _ if fault.is_cut_off => CallTreatment::Hold(for_ever(), None),
-            Plan::Crash(CrashPoint::BeforeCall(call)) if fault.calls >= call => {
-                CallTreatment::Hold(
-                    for_ever(),
-                    fault.strike().then_some(CallFate::RequestWithheld),
-                )
+        let dependency = &conversation.dependency;
+        if fault.is_cut_off {
+            return CallTreatment::Hold(for_ever(), None);
+        }
+        if let Some(failures) = fault
+            .failures
+            .as_mut()
+            .filter(|failures| failures.dependency == *dependency)
+        {
+            failures.count += 1;
+            failures.last_at = Instant::now();
+            return CallTreatment::Fail;
+        }
+        let faults = [
+            CallFault::SingleFailure,
+            CallFault::LastingFailure,
+            CallFault::KillBefore,
+        ];
+        match (
+            fault.strike_call(&piece, &faults, &state.calls),
+            &fault.plan,
+        ) {
+            (Some(CallFault::KillBefore), _) => {
+                CallTreatment::Hold(for_ever(), Some(CallFate::RequestWithheld))
             }
-            Plan::SlowWork { .. }
-                if is_new && fault.deliveries > 0 && state.responses >= MEASURED_MESSAGES =>
-            {
-                let calls_of_message =
-                    (state.calls.saturating_sub(1) + state.responses / 2) / state.responses;
-                CallTreatment::Hold(self.wait_share(calls_of_message), None)
-            }
-            Plan::FailedWork { call }
-                if fault.calls >= call && fault.failed_calls < MAX_FAILED_CALLS =>
-            {
-                // No library hides a status of HTTP.
-                fault.failed_calls += if request.is_http { MAX_FAILED_CALLS } else { 1 };
-                fault.strike();
+            (Some(failure), _) => {
+                fault.failures = (failure == CallFault::LastingFailure).then(|| Failures {
+                    dependency: dependency.clone(),
+                    count: 1,
+                    last_at: Instant::now(),
+                });
                 CallTreatment::Fail
             }
-            Plan::Poison if fault.poison.is_in(request.bytes) => {
-                fault.strike();
+            (None, Plan::Call(CallFault::KillBefore, _)) if fault.has_hit() => {
+                CallTreatment::Hold(for_ever(), None)
+            }
+            (None, Plan::SlowWork { .. })
+                if piece.is_first && piece.number > 0 && fault.deliveries > 0 =>
+            {
+                calls_of_message.map_or(CallTreatment::Pass, |calls| {
+                    CallTreatment::Hold(self.wait_share(calls), None)
+                })
+            }
+            (None, Plan::Outage { dependency: aim })
+                if !fault.has_hit()
+                    && piece.position.is_some()
+                    && aim.as_ref().is_none_or(|aim| aim == dependency) =>
+            {
+                fault.strike(Hit {
+                    position: piece.position,
+                    ..Hit::default()
+                });
+                self.absence.send_replace(Some(dependency.clone()));
+                CallTreatment::Hold(for_ever(), None)
+            }
+            (None, Plan::Poison) if fault.poison.is_in(bytes) => {
+                fault.strike(Hit::default());
                 CallTreatment::Fail
             }
-            Plan::Crash(_)
-            | Plan::SlowWork { .. }
-            | Plan::SlowJob { .. }
-            | Plan::FailedWork { .. }
-            | Plan::Poison => CallTreatment::Pass,
+            (None, _) => CallTreatment::Pass,
         }
     }
 
-    pub(super) fn treat_response(&self) -> CallTreatment {
-        let mut state = self.state.lock();
+    pub(super) fn treat_response(
+        &self,
+        conversation: &mut Conversation,
+        bytes: &[u8],
+    ) -> CallTreatment {
+        let state = &mut *self.state.lock();
+        let piece = state.calls.add_response_bytes(conversation, bytes);
         let Some(fault) = &mut state.fault else {
             return CallTreatment::Pass;
         };
-        match fault.plan {
-            Plan::Crash(CrashPoint::AfterCall(call)) if fault.calls >= call => {
+        match fault.strike_call(
+            &piece,
+            &[CallFault::KillAfter, CallFault::Slowness],
+            &state.calls,
+        ) {
+            Some(CallFault::KillAfter) => {
                 self.freeze(fault);
-                CallTreatment::Hold(
-                    for_ever(),
-                    fault.strike().then_some(CallFate::ResponseWithheld),
-                )
+                CallTreatment::Hold(for_ever(), Some(CallFate::ResponseWithheld))
             }
-            Plan::SlowJob { call } if fault.calls >= call && fault.strike() => {
-                CallTreatment::Hold(self.wait_share(1), Some(CallFate::Delayed))
-            }
-            Plan::Crash(_)
-            | Plan::SlowWork { .. }
-            | Plan::SlowJob { .. }
-            | Plan::FailedWork { .. }
-            | Plan::Poison => CallTreatment::Pass,
+            Some(_) => CallTreatment::Hold(self.wait_share(1), Some(CallFate::Delayed)),
+            None if fault.is_cut_off => CallTreatment::Hold(for_ever(), None),
+            None => CallTreatment::Pass,
         }
     }
 
@@ -323,6 +418,14 @@ impl ServiceFaults {
             pause_for(known.unwrap_or_default() / u32::try_from(calls.max(1)).unwrap_or(u32::MAX))
                 .await;
         })
+    }
+}
+
+impl State {
+    /// The average, without the call that has just begun.
+    fn calls_of_message(&self) -> Option<u64> {
+        let calls = (self.calls.count - self.calls_before_work?).saturating_sub(1);
+        (self.responses >= MEASURED_MESSAGES).then(|| (calls + self.responses / 2) / self.responses)
     }
 }
 

@@ -10,6 +10,8 @@ use crate::spec::MessageKind;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
     Drop,
+    /// The stream rejects a publish.
+    Reject,
     Delay(Duration),
     /// Closes all connections, and lets new ones wait for this time.
     Disconnect(Duration),

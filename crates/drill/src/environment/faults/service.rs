@@ -5,28 +5,24 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lifeboat_engine::internal::jetstream::OutgoingMessage;
 use lifeboat_wait::pause_for;
 use tokio::sync::oneshot;
 
-use crate::environment::apps::{App, CrashPoint, Ending, Hit, Plan};
-use crate::environment::consumption::CONSUMED_WITHIN;
+use crate::environment::apps::{App, CallAim, CrashPoint, Ending, Hit, Plan};
 use crate::environment::context::DrillContext;
 use crate::environment::patience::wait_at_most;
-use crate::environment::state::{FaultSettings, ServiceFault};
+use crate::environment::state::{FaultSettings, OpenServiceFault, ServiceFault};
 use crate::environment::step_error::{Outcome, not_run};
 use crate::environment::supervision::GRACE;
 use crate::history::{
-    AccountFact, AppAck, AppConsumer, AppDelivery, AppEvent, Event, InstanceChange, InstanceEvent,
-    ServiceFact,
+    AccountFact, AppConsumer, AppEvent, Event, InstanceChange, InstanceEvent, ServiceFact,
 };
 use crate::model::ConsumerRules;
 use crate::spec::Fault;
-use crate::traffic::jetstream::AckSubject;
 
 /// A worker can collect a batch for ten seconds before it calls a dependency.
-const HITS_WITHIN: Duration = Duration::from_secs(15);
-/// The time for a worker to send an early acknowledgement, or to respond to a failure.
+pub(super) const HITS_WITHIN: Duration = Duration::from_secs(15);
+/// The time for a worker to send an early acknowledgement, or its last responses.
 const REACTION: Duration = Duration::from_millis(250);
 const CLOSES_WITHIN: Duration = Duration::from_secs(5);
 /// A service connects first, and can then find that another instance has its port or its consumer.
@@ -42,52 +38,70 @@ const MAX_BACKLOG_WORK: Duration = Duration::from_secs(2);
 /// Slow work outlasts no longer `ack_wait`.
 const MAX_ACK_WAIT: Duration = Duration::from_secs(120);
 const OVERTIME: Duration = Duration::from_millis(1500);
-/// After the end of an instance, the drill waits for no longer `ack_wait`.
-const MAX_AWAITED_REDELIVERY: Duration = Duration::from_secs(5);
-const RESPONSE_WITHIN: Duration = Duration::from_secs(2);
+/// It outlasts the retries of boto3, redis-py and ioredis.
+const LONGEST_FAILURE: Duration = Duration::from_secs(20);
+/// The length of a failure for a worker that has never stopped retrying, and for a call that no response to NATS follows.
+const SHORT_FAILURE: Duration = Duration::from_secs(1);
+/// The restart of a database.
+const DEPENDENCY_OUTAGE: Duration = Duration::from_secs(3);
 
 impl DrillContext<'_> {
+    pub(super) fn service_app(&self, name: Option<&str>) -> Outcome<Arc<App>> {
+        let spec = self
+            .setup
+            .service(name)
+            .ok_or_else(|| not_run("the drill starts no service"))?;
+        self.apps.running(&spec.name)
+    }
+
     pub(super) async fn begin_service_fault(
         &self,
         settings: &FaultSettings,
-    ) -> Outcome<ServiceFault> {
+    ) -> Outcome<OpenServiceFault> {
         let fault = settings.fault;
-        let spec = self.setup.service(settings.app.as_deref());
-        let app = self.apps.running(
-            &spec
-                .ok_or_else(|| not_run("the drill starts no service"))?
-                .name,
-        )?;
+        let app = self.service_app(settings.app.as_deref())?;
         let plan = plan_of(settings)
             .ok_or_else(|| not_run(format!("{fault} is no fault of a service")))?;
         if [Fault::Deployment, Fault::SlowJob].contains(&fault) {
             self.start_second_instance(&app).await;
         }
-        let hit = app.faults().begin(plan);
+        let open = self.open_service_fault(fault, &app, plan, settings.length);
         if fault == Fault::Deployment {
             app.faults().set_delay(DEPLOYMENT_WORK);
         }
-        Ok(ServiceFault { fault, app, hit })
+        Ok(open)
     }
 
-    pub(super) async fn end_service_fault(
+    pub(super) fn open_service_fault(
         &self,
-        fault: ServiceFault,
-        outcome: Option<oneshot::Receiver<Outcome>>,
-    ) -> Outcome {
-        let ServiceFault { fault, app, hit } = fault;
-        let has_hit = || hit.borrow().is_some();
-        wait_at_most(HITS_WITHIN, || has_hit() || !app.is_running()).await;
-        if !has_hit() {
-            app.faults().end();
-        }
-        if let Some(outcome) = outcome {
-            outcome.await.map_err(not_run)??;
-        }
-        if !has_hit() {
+        fault: Fault,
+        app: &Arc<App>,
+        plan: Plan,
+        length: Option<Duration>,
+    ) -> OpenServiceFault {
+        let fault = ServiceFault {
+            fault,
+            app: Arc::clone(app),
+            hit: app.faults().begin(plan),
+            length,
+        };
+        let (sender, outcome) = oneshot::channel();
+        self.service.lock().waiting_service_fault = Some((fault.clone(), sender));
+        self.service_fault_began.notify_one();
+        OpenServiceFault { fault, outcome }
+    }
+
+    pub(super) async fn end_service_fault(&self, open: OpenServiceFault) -> Outcome {
+        let ServiceFault {
+            fault, app, hit, ..
+        } = open.fault.clone();
+        wait_at_most(HITS_WITHIN, || hit.borrow().is_some() || !app.is_running()).await;
+        if open.close().await?.is_none() {
             self.record_miss(&format!("the fault {fault}"), describe_miss(fault));
+        } else if [Fault::PoisonMessage, Fault::MalformedMessage].contains(&fault) {
+            self.give_up_poisoned_messages(&app).await?;
         }
-        self.give_up_poisoned_message(&app).await
+        Ok(())
     }
 
     pub(super) async fn serve_service_faults(&self) -> ! {
@@ -114,19 +128,19 @@ impl DrillContext<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "the other faults of a service are crashes"
     )]
-    async fn carry_out(&self, ServiceFault { fault, app, .. }: &ServiceFault, hit: Hit) -> Outcome {
-        let outcome = match fault {
+    async fn carry_out(&self, fault: &ServiceFault, hit: Hit) -> Outcome {
+        let app = &fault.app;
+        let consumer = hit.delivery.as_ref().map(|delivery| &delivery.consumer);
+        let outcome = match fault.fault {
             Fault::Deployment => self.replace_oldest_instance(app).await,
-            Fault::Backlog => self.slow_all_work(app, hit.consumer.as_ref()).await,
-            Fault::SlowJob => self.slow_one_job(app, hit.consumer.as_ref()).await,
-            Fault::FailedWork => {
-                pause_for(REACTION).await;
-                Ok(())
-            }
-            Fault::PoisonMessage => {
-                self.record_poisoned(hit.poisoned);
-                return Ok(());
-            }
+            Fault::Backlog => self.slow_all_work(app, consumer).await,
+            Fault::SlowJob => self.slow_one_job(app, consumer).await,
+            Fault::FailedCall => Ok(()),
+            Fault::FailedWork => self.keep_failing(app, &hit).await,
+            Fault::DependencyOutage => self.keep_away(app, &hit, fault.length).await,
+            // These last until the other messages are done.
+            Fault::PoisonMessage => return Ok(()),
+            Fault::MalformedMessage => return self.send_malformed_message(app, hit).await,
             Fault::CrashBeforeCall => {
                 pause_for(REACTION).await;
                 self.crash(app).await
@@ -135,6 +149,36 @@ impl DrillContext<'_> {
         };
         app.faults().end();
         outcome
+    }
+
+    /// A worker may retry for ever. Once it has shown that, the failures of that dependency are short.
+    async fn keep_failing(&self, app: &App, hit: &Hit) -> Outcome {
+        let dependency = dependency_of(hit);
+        let is_retried = self
+            .service
+            .lock()
+            .retried_dependencies
+            .contains(&dependency);
+        let is_long = hit.is_during_work && !is_retried;
+        let length = if is_long {
+            LONGEST_FAILURE
+        } else {
+            SHORT_FAILURE
+        };
+        let instances = app.instances().numbers();
+        let is_over = || !app.faults().is_failing() || app.instances().numbers() != instances;
+        if !wait_at_most(length, is_over).await && is_long {
+            self.service.lock().retried_dependencies.insert(dependency);
+        }
+        Ok(())
+    }
+
+    async fn keep_away(&self, app: &App, hit: &Hit, length: Option<Duration>) -> Outcome {
+        self.record_service(ServiceFact::DependencyLeft(dependency_of(hit)));
+        pause_for(length.unwrap_or(DEPENDENCY_OUTAGE)).await;
+        self.record_service(ServiceFact::DependencyReturned(dependency_of(hit)));
+        app.set_back();
+        Ok(())
     }
 
     async fn crash(&self, app: &Arc<App>) -> Outcome {
@@ -155,12 +199,11 @@ impl DrillContext<'_> {
         }
         app.faults().close_dependencies();
         app.faults().end();
-        self.skip_ack_wait(app, &instances).await?;
         self.start_instance(app).await
     }
 
     /// A service that can't run twice is deployed by a stop and a start.
-    async fn start_second_instance(&self, app: &Arc<App>) {
+    pub(super) async fn start_second_instance(&self, app: &Arc<App>) {
         let _turn = app.turn.lock().await;
         let before = app.instances().numbers();
         if before.len() != 1 {
@@ -200,7 +243,7 @@ impl DrillContext<'_> {
         }
         app.faults().end();
         pause_for(REACTION).await;
-        self.skip_ack_wait(app, &oldest).await?;
+        app.set_back();
         if app.instances().numbers().is_empty() {
             self.start_instance(app).await?;
         }
@@ -262,85 +305,15 @@ impl DrillContext<'_> {
             .map_err(not_run)?;
         Ok(config.map(|config| ConsumerRules(&config).ack_wait()))
     }
-
-    /// Rejects the messages that ended instances still had, so that they come again now. Servers ignore that for finished ones.
-    async fn skip_ack_wait(&self, app: &App, instances: &[u32]) -> Outcome {
-        let mut left =
-            app.held_messages(|held| held.left_by(instances, self.recorder.history.now_us()));
-        left.sort_by(|first, second| first.consumer.cmp(&second.consumer));
-        for deliveries in left.chunk_by(|first, second| first.consumer == second.consumer) {
-            if self.ack_wait_of(&deliveries[0].consumer).await? > Some(MAX_AWAITED_REDELIVERY) {
-                for delivery in deliveries {
-                    self.respond_to(delivery, "-NAK").await?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn record_poisoned(&self, poisoned: Option<AppDelivery>) {
-        if let Some(AppDelivery {
-            consumer, sequence, ..
-        }) = poisoned.clone()
-        {
-            self.record_service(ServiceFact::Poisoned { consumer, sequence });
-        }
-        self.service.lock().poisoned = poisoned;
-    }
-
-    /// Waits for all other messages, and then terminates that one as an operator would.
-    async fn give_up_poisoned_message(&self, app: &App) -> Outcome {
-        let Some(AppDelivery {
-            consumer, sequence, ..
-        }) = self.service.lock().poisoned.clone()
-        else {
-            return Ok(());
-        };
-        self.wait_consumed(None, CONSUMED_WITHIN).await?;
-        if self.service.lock().has_stalled {
-            return Ok(());
-        }
-        if let Some(delivery) = app.held_messages(|held| held.unfinished(&consumer, sequence)) {
-            let ack = AppAck {
-                consumer,
-                sequence,
-                is_final: true,
-                is_progress: false,
-                attempt: None,
-            };
-            app.record(AppEvent::Acked(ack.clone()));
-            app.record(AppEvent::Terminated(ack));
-            self.respond_to(&delivery, "+TERM").await?;
-        }
-        self.service.lock().poisoned = None;
-        app.faults().end();
-        Ok(())
-    }
-
-    async fn respond_to(&self, delivery: &AppDelivery, response: &'static str) -> Outcome {
-        let connection = self.connection().await?;
-        if let Some(subject) = AckSubject::of(delivery) {
-            let message = OutgoingMessage {
-                subject,
-                headers: Vec::new(),
-                payload: response.into(),
-            };
-            // The confirmation is empty, so it is no acknowledgement. Without it, the drill waits for `ack_wait`.
-            let _confirmed = connection.publish(&message, RESPONSE_WITHIN).await;
-        }
-        Ok(())
-    }
 }
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the other faults concern the network and the servers"
+    reason = "the other faults hit a call, the network or the servers"
 )]
-fn plan_of(&FaultSettings { fault, call, .. }: &FaultSettings) -> Option<Plan> {
-    Some(match fault {
+fn plan_of(settings: &FaultSettings) -> Option<Plan> {
+    Some(match settings.fault {
         Fault::CrashAfterDelivery => Plan::Crash(CrashPoint::AfterDelivery),
-        Fault::CrashBeforeCall => Plan::Crash(CrashPoint::BeforeCall(call)),
-        Fault::CrashAfterCall => Plan::Crash(CrashPoint::AfterCall(call)),
         Fault::CrashAfterPublish => Plan::Crash(CrashPoint::AfterPublish),
         Fault::CrashBeforeAcknowledgement => Plan::Crash(CrashPoint::BeforeAcknowledgement),
         Fault::CrashAfterAcknowledgement => Plan::Crash(CrashPoint::AfterAcknowledgement),
@@ -348,16 +321,27 @@ fn plan_of(&FaultSettings { fault, call, .. }: &FaultSettings) -> Option<Plan> {
             deliveries: DEPLOYMENT_DELIVERIES,
         },
         Fault::Backlog => Plan::SlowWork { deliveries: 1 },
-        Fault::SlowJob => Plan::SlowJob { call },
-        Fault::FailedWork => Plan::FailedWork { call },
+        Fault::DependencyOutage => Plan::Outage {
+            dependency: settings.dependency.clone(),
+        },
         Fault::PoisonMessage => Plan::Poison,
-        _ => return None,
+        Fault::MalformedMessage => Plan::Malformed,
+        fault => Plan::Call(fault.effect_on_call()?, CallAim::Number(settings.call)),
     })
+}
+
+fn dependency_of(hit: &Hit) -> String {
+    let position = hit.position.as_ref();
+    position
+        .map(|position| position.call.dependency.clone())
+        .unwrap_or_default()
 }
 
 fn describe_miss(fault: Fault) -> &'static str {
     if fault == Fault::PoisonMessage {
-        "no call to a dependency contained the ID of the third message, as with TLS"
+        "no call to a dependency contained the ID of the third message"
+    } else if fault == Fault::DependencyOutage {
+        "no order has called that dependency"
     } else if fault.needs_dependency() {
         "the service did not call a dependency so often after a delivery"
     } else if fault == Fault::CrashAfterPublish {

@@ -17,12 +17,14 @@ use crate::environment::state::{FaultSettings, OpenFault};
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::{AppConsumer, FaultKind, ServiceFact};
 use crate::model::ConsumerRules;
-use crate::spec::{Fault, MessageKind, SERVICE_FAULTS};
+use crate::spec::{Fault, MessageKind};
 
 /// The messages before a fault that drops none, so that streams and consumers have something to lose.
 const LEAD_MESSAGES: u64 = 9;
 const DELAY: Duration = Duration::from_secs(3);
 const OUTAGE: Duration = Duration::from_millis(200);
+/// The clients for Go and Python give up after two minutes.
+const LONG_OUTAGE: Duration = Duration::from_mins(3);
 /// A disconnection stands for an outage of this length: consumers with no longer `inactive_threshold` are gone afterwards.
 const EXPIRY: Duration = Duration::from_secs(60);
 /// The time for the messages before the held one to be stored and delivered.
@@ -45,14 +47,10 @@ impl DrillContext<'_> {
             recovery: None,
             of_service: None,
         };
-        let (sender, receiver) = oneshot::channel();
-        if SERVICE_FAULTS.contains(&fault) {
-            let of_service = self.begin_service_fault(&settings).await?;
-            self.service.lock().waiting_service_fault = Some((of_service.clone(), sender));
-            self.service_fault_began.notify_one();
-            open.of_service = Some(of_service);
-            open.recovery = Some(receiver);
+        if fault.acts_on_service() {
+            open.of_service = Some(self.begin_service_fault(&settings).await?);
         } else if self.set_traps(fault) == Effect::Hold {
+            let (sender, receiver) = oneshot::channel();
             self.service.lock().waiting_fault = Some((settings, sender));
             open.recovery = Some(receiver);
         }
@@ -85,6 +83,10 @@ impl DrillContext<'_> {
                 MessageKind::WorkerAcknowledgement,
                 MessageKind::Confirmation,
             ]),
+            Fault::RejectedPublish => {
+                faults.add_standard(Aim::first_of_each(MessageKind::Publish), Effect::Reject);
+                Effect::Reject
+            }
             Fault::Delay => after_lead(Effect::Delay(DELAY)),
             _ => after_lead(Effect::Hold),
         }
@@ -96,7 +98,7 @@ impl DrillContext<'_> {
             return Ok(());
         };
         if let Some(fault) = open.of_service.take() {
-            return self.end_service_fault(fault, open.recovery).await;
+            return self.end_service_fault(fault).await;
         }
         let faults = self.apps.faults();
         wait_at_most(HITS_WITHIN, || faults.has_standard_hit()).await;
@@ -113,6 +115,10 @@ impl DrillContext<'_> {
                 self.apps.open_connections() >= open.connections
             })
             .await;
+        }
+        // A delayed message still arrives. The workers of a test can wait for anything, so they get their time.
+        if open.fault != Fault::Delay && self.has_orders() {
+            self.apps.all().iter().for_each(|app| app.set_back());
         }
         Ok(())
     }
@@ -155,7 +161,10 @@ impl DrillContext<'_> {
                 pause_for(LEAD_TIME).await;
                 let _received = outcome.send(match settings.fault {
                     Fault::Disconnect => self.disconnect_and_expire().await,
-                    Fault::Outage => self.refuse_connections(settings.length).await,
+                    Fault::Outage => {
+                        self.refuse_connections(settings.length.unwrap_or(LONG_OUTAGE))
+                            .await
+                    }
                     Fault::DeletedConsumer => self.delete_consumers_of_workers().await,
                     fault => self.break_and_recover(fault, stream).await,
                 });
@@ -236,12 +245,16 @@ async fn delete_consumer(connection: &Connection, consumer: &AppConsumer) -> Out
     }
 }
 
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "checkers treat the other faults alike"
+)]
 fn kind_of(fault: Fault) -> FaultKind {
-    if fault == Fault::Backlog {
-        FaultKind::Backlog
-    } else if fault == Fault::DeletedConsumer {
-        FaultKind::DeletedConsumer
-    } else {
-        FaultKind::Other
+    match fault {
+        Fault::Backlog => FaultKind::Backlog,
+        Fault::DeletedConsumer => FaultKind::DeletedConsumer,
+        Fault::PoisonMessage => FaultKind::PoisonMessage,
+        Fault::MalformedMessage => FaultKind::MalformedMessage,
+        _ => FaultKind::Other,
     }
 }

@@ -1,42 +1,45 @@
-//! Runs the commands of the user that place orders and list the work, and reads the IDs that they print.
+//! Runs the commands of the user that place orders and list the work.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 
-use super::reports::Report;
 use crate::environment::commands::Launch;
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::DRIVER;
 use crate::spec::{CommandSpec, HostTools};
-use crate::traffic::IdSearch;
 
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(300);
 const GRACE: Duration = Duration::from_secs(5);
 const MAX_OUTPUT_BYTES: u64 = 64 << 20;
-const MAX_ID_BYTES: usize = 256;
 const SHOWN_LINES: usize = 3;
-/// A service can open its own port some time after it has connected to NATS.
-const ACCEPTS_WITHIN: Duration = Duration::from_secs(15);
-const RETRY_DELAY: Duration = Duration::from_millis(300);
-/// Work can follow its acknowledgement by this time, as with a batch that is written later.
-const SETTLES_WITHIN: Duration = Duration::from_secs(3);
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
+pub(super) struct UserCommand<'c> {
+    /// The name of its log.
+    pub(super) label: &'c str,
+    /// Commands that run at once need different files for their output.
+    pub(super) output_name: &'c str,
+    pub(super) text: &'c str,
+    pub(super) variables: Vec<(&'c str, String)>,
+    pub(super) within: Duration,
+}
 
 /// A command that has ended.
-struct Output {
-    text: String,
+pub(super) struct Output {
+    pub(super) text: String,
     /// How it has failed, with the end of its standard error.
-    failure: Option<String>,
+    pub(super) failure: Option<String>,
 }
 
 impl Output {
-    fn lines(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn lines(&self) -> impl Iterator<Item = &str> {
         self.text
+            .trim_start_matches(BYTE_ORDER_MARK)
             .lines()
             .map(str::trim)
             .filter(|line| !line.is_empty())
@@ -44,109 +47,19 @@ impl Output {
 }
 
 impl DrillContext<'_> {
-    /// A fault can make the command fail, so only the printed IDs count.
-    pub(crate) async fn drive_orders(
-        &self,
-        command: &str,
-        orders: u64,
-        within: Duration,
-    ) -> Outcome {
-        if self.has_service_failed() {
-            return Ok(());
-        }
-        self.begin_orders();
-        let started = Instant::now();
-        let output = loop {
-            let prefix = format!("d{:012x}", fastrand::Rng::new().u64(..1 << 48));
-            let variables = vec![
-                ("LIFEBOAT_ORDERS", orders.to_string()),
-                ("LIFEBOAT_PREFIX", prefix),
-            ];
-            let output = self
-                .run_for_output("drive", command, variables, within)
-                .await?;
-            if output.lines().next().is_some()
-                || self.has_service_failed()
-                || started.elapsed() >= ACCEPTS_WITHIN
-            {
-                break output;
-            }
-            pause_for(RETRY_DELAY).await;
-        };
-        let mut known = self.service.lock().orders.placed.clone();
-        if known.is_empty() && output.lines().next().is_none() {
-            let failure = output
-                .failure
-                .map_or_else(String::new, |failure| format!(", and {failure}"));
-            return Err(not_run(format!(
-                "it printed no ID{failure}; let it print the ID of each accepted order on a line"
-            )));
-        }
-        for id in output.lines() {
-            if id.len() > MAX_ID_BYTES || id.contains(char::is_whitespace) {
-                return Err(not_run(
-                    "it printed a line that is not an ID; let it print only the ID of each accepted order, and all else to standard error",
-                ));
-            }
-            if !known.insert(id.to_owned()) {
-                return Err(not_run(format!(
-                    "it printed the ID {id} twice; each order needs a new one, which can begin with $LIFEBOAT_PREFIX"
-                )));
-            }
-        }
-        self.record_orders(output.lines().map(str::to_owned).collect());
-        Ok(())
-    }
-
-    /// Repeats the command until it lists every order, or the list stays the same.
-    pub(crate) async fn report_work(
-        &self,
-        command: &str,
-        consumer: Option<&str>,
-        within: Duration,
-    ) -> Outcome {
-        let placed = self.service.lock().orders.placed.clone();
-        let (mut work, mut changed_at) = (Vec::new(), Instant::now());
-        let started = Instant::now();
-        loop {
-            let output = self
-                .run_for_output("work", command, Vec::new(), within)
-                .await?;
-            // `grep` exits with 1 if it finds nothing, and `cat` if the file does not exist yet.
-            let is_early = output.text.is_empty() && started.elapsed() < SETTLES_WITHIN;
-            if let Some(failure) = output.failure.as_ref().filter(|_| !is_early) {
-                return Err(not_run(format!("it {failure}")));
-            }
-            let listed = find_orders(&output, &placed);
-            let is_complete = BTreeSet::from_iter(&listed).len() == placed.len();
-            if listed.len() != work.len() {
-                changed_at = Instant::now();
-            }
-            work = listed;
-            if (is_complete && output.failure.is_none())
-                || changed_at.elapsed() >= SETTLES_WITHIN
-                || started.elapsed() >= within
-            {
-                break;
-            }
-            pause_for(RETRY_DELAY).await;
-        }
-        self.record_report(Report::Processed {
-            consumer: consumer.map(str::to_owned),
-            items: work.into_iter().map(String::into_bytes).collect(),
-        });
-        Ok(())
-    }
-
     /// The command gets the real addresses of the dependencies, so that no fault hits its calls.
-    async fn run_for_output(
-        &self,
-        label: &str,
-        command: &str,
-        mut variables: Vec<(&str, String)>,
-        within: Duration,
-    ) -> Outcome<Output> {
-        let path = self.artifacts.command_log(label).with_extension("out");
+    pub(super) async fn run_for_output(&self, command: UserCommand<'_>) -> Outcome<Output> {
+        let UserCommand {
+            label,
+            output_name,
+            text: command,
+            mut variables,
+            within,
+        } = command;
+        let path = self
+            .artifacts
+            .command_log(output_name)
+            .with_extension("out");
         let path = std::path::absolute(path).map_err(not_run)?;
         for app in self.apps.named().iter().rev() {
             variables.extend(
@@ -217,17 +130,4 @@ fn read_output(path: &Path) -> Outcome<String> {
         ));
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-/// Returns the IDs of this drill in each line. Other lines are the work of other drills.
-fn find_orders(output: &Output, placed: &BTreeSet<String>) -> Vec<String> {
-    let search = IdSearch::new(placed);
-    let ids = output.lines().flat_map(|line| {
-        if placed.contains(line) {
-            BTreeSet::from([line])
-        } else {
-            search.find(line.as_bytes())
-        }
-    });
-    ids.map(str::to_owned).collect()
 }

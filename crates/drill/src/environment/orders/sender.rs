@@ -52,11 +52,16 @@ impl DrillContext<'_> {
                 headers: vec![(String::from("Nats-Msg-Id"), order.id.clone())],
                 payload: order.payload.into(),
             };
-            publish_until_stored(&self.sender().await?, &message).await?;
+            self.apps.change_calls(|calls| calls.begin_order(&order.id));
+            self.publish_own(&message).await?;
             self.record_orders(vec![order.id]);
             pause_for(pause).await;
         }
         Ok(())
+    }
+
+    pub(crate) async fn publish_own(&self, message: &OutgoingMessage) -> Outcome {
+        publish_until_stored(&self.sender().await?, message).await
     }
 
     /// Returns whether no step has placed orders before.

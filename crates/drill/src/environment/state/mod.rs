@@ -9,5 +9,5 @@ mod streams;
 pub(crate) use backups::{Backups, NamedBackup};
 pub(crate) use node_names::NodeNames;
 pub(crate) use numbers::Numbers;
-pub(crate) use service::{FaultSettings, OpenFault, ServiceFault, ServiceTest};
+pub(crate) use service::{FaultSettings, OpenFault, OpenServiceFault, ServiceFault, ServiceTest};
 pub(crate) use streams::{Promotions, StuckConsumers};

@@ -9,8 +9,7 @@ use lifeboat_engine::internal::jetstream::Connection;
 use tokio::sync::{oneshot, watch};
 
 use crate::environment::apps::{App, Hit};
-use crate::environment::step_error::Outcome;
-use crate::history::AppDelivery;
+use crate::environment::step_error::{Outcome, not_run};
 use crate::spec::Fault;
 
 #[derive(Default)]
@@ -20,8 +19,10 @@ pub(crate) struct ServiceTest {
     pub(crate) waiting_fault: Option<(FaultSettings, oneshot::Sender<Outcome>)>,
     /// The same for a fault of the service itself.
     pub(crate) waiting_service_fault: Option<(ServiceFault, oneshot::Sender<Outcome>)>,
-    /// The message for which the drill does not wait, because its work always fails.
-    pub(crate) poisoned: Option<AppDelivery>,
+    /// Whether the drill has watched the service without an order.
+    pub(crate) knows_polls: bool,
+    /// The dependencies whose failed calls a worker has repeated until the fault ended.
+    pub(crate) retried_dependencies: BTreeSet<String>,
     /// Whether the drill has given up on a worker, so that it does not wait again at its end.
     pub(crate) has_stalled: bool,
     /// The time without progress that a step has set. With orders, it also applies to later waits.
@@ -35,8 +36,9 @@ pub(crate) struct FaultSettings {
     pub(crate) app: Option<String>,
     /// The call to a dependency that it hits.
     pub(crate) call: u64,
+    pub(crate) dependency: Option<String>,
     /// The length of an outage.
-    pub(crate) length: Duration,
+    pub(crate) length: Option<Duration>,
 }
 
 /// A standard fault between `begin_fault` and `end_fault`.
@@ -44,9 +46,15 @@ pub(crate) struct OpenFault {
     pub(crate) fault: Fault,
     /// The connections that the applications had before.
     pub(crate) connections: u64,
-    /// Set for a fault that ends connections, or acts on the service itself.
+    /// Set for a fault that ends connections.
     pub(crate) recovery: Option<oneshot::Receiver<Outcome>>,
-    pub(crate) of_service: Option<ServiceFault>,
+    pub(crate) of_service: Option<OpenServiceFault>,
+}
+
+pub(crate) struct OpenServiceFault {
+    pub(crate) fault: ServiceFault,
+    /// Of what follows its hit.
+    pub(crate) outcome: oneshot::Receiver<Outcome>,
 }
 
 #[derive(Clone)]
@@ -54,6 +62,17 @@ pub(crate) struct ServiceFault {
     pub(crate) fault: Fault,
     pub(crate) app: Arc<App>,
     pub(crate) hit: watch::Receiver<Option<Hit>>,
+    /// The length of an outage.
+    pub(crate) length: Option<Duration>,
+}
+
+impl OpenServiceFault {
+    /// Ends a fault that has not hit, or waits until the service can work again.
+    pub(crate) async fn close(self) -> Outcome<Option<Hit>> {
+        self.fault.app.faults().end_unless_hit();
+        self.outcome.await.map_err(not_run)??;
+        Ok(self.fault.hit.borrow().clone())
+    }
 }
 
 /// What steps and tests have reported.

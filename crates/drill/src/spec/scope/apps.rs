@@ -2,7 +2,7 @@
 
 use super::Scope;
 use crate::spec::at::{At, Result};
-use crate::spec::client_fault::{Fault, SERVICE_FAULTS};
+use crate::spec::client_fault::Fault;
 use lifeboat_archive::internal::model::did_you_mean;
 
 impl Scope {
@@ -24,7 +24,7 @@ impl Scope {
     /// Checks that the scenario has an application for a fault of a service.
     pub(crate) fn service(&self, fault: Fault, name: Option<&At<String>>) -> Result<()> {
         name.map_or(Ok(()), |name| self.app(name))?;
-        if !SERVICE_FAULTS.contains(&fault) {
+        if !fault.acts_on_service() {
             return Ok(());
         }
         match self.setup.service(name.map(|name| name.as_str())) {
@@ -50,7 +50,7 @@ impl Scope {
         if self
             .steps
             .iter()
-            .any(|step| ["send", "drive"].contains(step))
+            .any(|step| ["send", "drive", "each_call"].contains(step))
         {
             return Ok(());
         }
