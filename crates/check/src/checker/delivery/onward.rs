@@ -17,6 +17,7 @@ pub(super) fn check<'a>(
     accepted: &Items,
     problems: &mut Problems<'a>,
 ) {
+    let has_report = !service.index.service.processed.is_empty();
     for orders in kinds_of(orders).into_values() {
         if !needs_onward_messages(service, &orders) {
             continue;
@@ -24,7 +25,8 @@ pub(super) fn check<'a>(
         problems.has_onward_work = true;
         for order in orders {
             check_repeats(order, problems);
-            if !is_forwarded(order)
+            if !has_report
+                && !is_forwarded(order)
                 && accepted.count(&order.item) > 0
                 && !problems.omitted.contains(order.id)
                 && let Some((job, _)) = last_finished(&order.jobs())
