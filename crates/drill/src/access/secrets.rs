@@ -235,6 +235,7 @@ fn find_by_place(text: &str) -> Vec<Occurrence> {
     passwords_in_urls(text)
         .chain(assigned_values(text))
         .chain(values_of_options(text))
+        .chain(values_in_queries(text))
         .collect()
 }
 
@@ -251,7 +252,10 @@ fn passwords_in_urls(text: &str) -> impl Iterator<Item = Occurrence> {
                 !password.is_empty() && !is_stand_in(password) && !user.contains(['{', '<']);
             is_literal.then(|| Occurrence {
                 range: start + user.len() + 1..start + login.len(),
-                name: variable_for(&format!("password_of_{user}")),
+                name: variable_for(&format!(
+                    "password_of_{}",
+                    if user.is_empty() { "url" } else { user }
+                )),
             })
         })
 }
@@ -293,6 +297,21 @@ fn values_of_options(text: &str) -> impl Iterator<Item = Occurrence> {
             range,
             name: variable_for(name),
         })
+    })
+}
+
+/// Finds the value in `/charges?api_key=value`, which errors of HTTP clients quote.
+fn values_in_queries(text: &str) -> impl Iterator<Item = Occurrence> {
+    text.match_indices(['?', '&']).filter_map(|(position, _)| {
+        let is_of_name = |letter: char| letter.is_ascii_alphanumeric() || "_-".contains(letter);
+        let rest = text[position + 1..].trim_start_matches(is_of_name);
+        let end = text.len() - rest.len();
+        let name = variable_for(&text[position + 1..end]);
+        if !rest.starts_with('=') || !has_word(&name, &WORDS_OF_VARIABLES) {
+            return None;
+        }
+        let range = value_at(text, end + 1)?;
+        Some(Occurrence { range, name })
     })
 }
 
@@ -340,6 +359,10 @@ mod tests {
     #[case(
         "x --password 12345678 --token=87654321",
         "x --password *** --token=***"
+    )]
+    #[case(
+        "GET /pay?order=12345678&api_key=12345678 failed",
+        "GET /pay?order=12345678&api_key=*** failed"
     )]
     fn secrets_are_masked(#[case] text: &str, #[case] expected: &str) {
         assert_eq!(secrets().mask(text), expected);
