@@ -233,14 +233,15 @@ type EachCallOptions struct {
 // Place the orders with `subject` and `payload`, as `send` does, or with `command`, as
 // `drive` does. `slow-job` begins no further call after 20 seconds.
 //
-// fault: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call` or
-// `slow-job`. One of "lost-publish", "lost-acknowledgement", "lost-delivery",
-// "lost-worker-acknowledgement", "delay", "disconnect", "killed-leader",
-// "rolling-restart", "full-restart", "lost-disk", "crash-after-delivery",
-// "crash-before-call", "crash-after-call", "crash-after-publish",
-// "crash-before-acknowledgement", "crash-after-acknowledgement", "deployment",
-// "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer",
-// "failed-call", "dependency-outage", "malformed-message", "rejected-publish".
+// fault: `failed-call`, `failed-work`, `lost-response`, `crash-before-call`,
+// `crash-after-call` or `slow-job`. One of "lost-publish", "lost-acknowledgement",
+// "lost-delivery", "lost-worker-acknowledgement", "delay", "disconnect",
+// "killed-leader", "rolling-restart", "full-restart", "lost-disk",
+// "crash-after-delivery", "crash-before-call", "crash-after-call",
+// "crash-after-publish", "crash-before-acknowledgement", "crash-after-acknowledgement",
+// "deployment", "backlog", "slow-job", "failed-work", "poison-message", "outage",
+// "deleted-consumer", "failed-call", "lost-response", "dependency-outage",
+// "malformed-message", "rejected-publish".
 func (d *Drill) EachCall(fault string, options ...EachCallOptions) {
 	d.t.Helper()
 	d.run("each_call", Fields{"fault": fault}, options)
@@ -377,7 +378,8 @@ type BeginFaultOptions struct {
 // "crash-before-call", "crash-after-call", "crash-after-publish",
 // "crash-before-acknowledgement", "crash-after-acknowledgement", "deployment",
 // "backlog", "slow-job", "failed-work", "poison-message", "outage", "deleted-consumer",
-// "failed-call", "dependency-outage", "malformed-message", "rejected-publish".
+// "failed-call", "lost-response", "dependency-outage", "malformed-message",
+// "rejected-publish".
 func (d *Drill) BeginFault(fault string, options ...BeginFaultOptions) {
 	d.t.Helper()
 	d.run("begin_fault", Fields{"fault": fault}, options)

@@ -52,7 +52,9 @@ impl fmt::Display for Obstacle {
             }
             Self::NoCalls => f.write_str("No order has called a dependency"),
             Self::NoWorker => f.write_str("The service acknowledges no messages of a stream"),
-            Self::NoPublishes => f.write_str("The service waits for no stream's acknowledgement"),
+            Self::NoPublishes => {
+                f.write_str("Without a fault, the service waits for no stream's acknowledgement")
+            }
             Self::NoKillCommand => f.write_str(
                 "SIGKILL does not reach a container; name the command that removes it with --kill",
             ),

@@ -9,6 +9,7 @@ pub(crate) fn header(calls: &CallTable) -> Vec<&'static str> {
     let faults = calls.faults.iter().map(|fault| match fault {
         CallFault::SingleFailure => "failed once",
         CallFault::LastingFailure => "kept failing",
+        CallFault::LostResponse => "no response",
         CallFault::KillBefore => "kill before",
         CallFault::KillAfter => "kill after",
         CallFault::Slowness => "slow",

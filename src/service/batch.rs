@@ -48,6 +48,7 @@ const LONG_DRILLS: [ServiceDrill; 4] = [
 pub(crate) struct Batch {
     pub(crate) drill: ServiceDrill,
     pub(crate) faults: Vec<ServiceDrill>,
+    pub(crate) has_real_timers: bool,
 }
 
 impl Batch {
@@ -55,6 +56,14 @@ impl Batch {
         Self {
             drill,
             faults: vec![drill],
+            has_real_timers: false,
+        }
+    }
+
+    pub(crate) fn with_real_timers(drill: ServiceDrill) -> Self {
+        Self {
+            has_real_timers: true,
+            ..Self::single(drill)
         }
     }
 
@@ -71,6 +80,7 @@ impl Batch {
                 .copied()
                 .filter(|member| drills.contains(member))
                 .collect(),
+            has_real_timers: false,
         });
         let mut batches: Vec<_> = groups.filter(Self::is_shared).collect();
         let is_left =

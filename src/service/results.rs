@@ -77,6 +77,12 @@ impl DrillRow {
             && findings.all(|finding| finding.kind != FindingKind::AppExited)
     }
 
+    /// Whether it has failed, but can pass if the messages come again only when they are due.
+    pub(crate) fn depends_on_timers(&self) -> bool {
+        let story = self.delivery.story.as_ref();
+        story.is_some_and(|story| story.depends_on_timers)
+    }
+
     /// Returns the row of one fault of a flawless run.
     pub(crate) fn share(&self, drill: ServiceDrill, orders: u64) -> Self {
         let mut row = self.clone();

@@ -33,7 +33,7 @@ impl Service {
             "cluster": { "nodes": self.nodes },
             "workload": { "rate": 0 },
             "stream": (!streams.is_empty()).then_some(streams),
-            "app": [self.app()],
+            "app": [self.app(batch)],
             "expect": {
                 "lost": "nothing",
                 "delivery": if is_strict { DeliveryGuarantee::ExactlyOnce } else { self.guarantee },
@@ -58,7 +58,7 @@ impl Service {
         file.into_text()
     }
 
-    fn app(&self) -> Value {
+    fn app(&self, batch: &Batch) -> Value {
         let dependencies: Map<_, _> = self
             .dependencies
             .iter()
@@ -73,6 +73,7 @@ impl Service {
             "port": self.port,
             "kill": self.kill,
             "restarts": self.restarts.then_some(true),
+            "real_timers": batch.has_real_timers.then_some(true),
             "allow_other_users": self.allows_other_users.then_some(true),
         })
     }

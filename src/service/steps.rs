@@ -122,6 +122,7 @@ impl Steps<'_> {
             ServiceDrill::FailedWork => {
                 self.hit_each_call(Fault::FailedCall);
                 self.hit_each_call(Fault::FailedWork);
+                self.hit_each_call(Fault::LostResponse);
                 // Only later orders can overtake one that has failed.
                 if self.service.is_ordered && self.profile.has_worker {
                     self.during(fault, FEW_ORDERS, Pace::Burst);

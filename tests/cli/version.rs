@@ -88,7 +88,7 @@ fn results_of_drills_and_matrices_record_the_release() {
         "matrix/results.jsonl",
         "matrix/runs/*/result.json",
     ] {
-        assert_eq!(expect_recorded(&lifeboat, file)["format"], 5);
+        assert_eq!(expect_recorded(&lifeboat, file)["format"], 6);
     }
 }
 

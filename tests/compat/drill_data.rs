@@ -582,28 +582,28 @@ fn recorded_runs_are_not_repeated() {
 }
 
 #[rstest]
-#[case::scenario("newer.toml", "format = 6\nsteps = 1", "drill check newer.toml")]
-#[case::scenario_of_a_lab("newer.toml", "format = 6", "lab up --scenario newer.toml")]
+#[case::scenario("newer.toml", "format = 7\nsteps = 1", "drill check newer.toml")]
+#[case::scenario_of_a_lab("newer.toml", "format = 7", "lab up --scenario newer.toml")]
 #[case::history(
     "history.jsonl",
     "{\"format\":8,\"at_us\":1,\"event\":\"ready\"}\n",
     "report ."
 )]
-#[case::result("result.json", "{\"format\":6}", "report .")]
+#[case::result("result.json", "{\"format\":7}", "report .")]
 #[case::restore_test("restore-test.json", "{\"format\":3}", "report .")]
-#[case::matrix("matrix.json", "{\"format\":6,\"servers\":[],\"rows\":[]}", "report .")]
-#[case::earlier_matrix("matrix.json", "{\"format\":6}", "maintain merge . --against .")]
+#[case::matrix("matrix.json", "{\"format\":7,\"servers\":[],\"rows\":[]}", "report .")]
+#[case::earlier_matrix("matrix.json", "{\"format\":7}", "maintain merge . --against .")]
 #[case::record(
     "record.json",
-    "{\"format\":6}",
+    "{\"format\":7}",
     "maintain merge . --record record.json"
 )]
-#[case::runs("results.jsonl", "{\"format\":6}\n", "maintain merge .")]
-#[case::reported_runs("results.jsonl", "{\"format\":6}\n", "report .")]
-#[case::exploration("exploration.json", "{\"format\":6}", "report .")]
+#[case::runs("results.jsonl", "{\"format\":7}\n", "maintain merge .")]
+#[case::reported_runs("results.jsonl", "{\"format\":7}\n", "report .")]
+#[case::exploration("exploration.json", "{\"format\":7}", "report .")]
 #[case::continued_exploration(
     "exploration.json",
-    "{\"format\":6}",
+    "{\"format\":7}",
     "drill explore --out . --drills 1"
 )]
 fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[case] command: &str) {
@@ -614,7 +614,7 @@ fn a_newer_format_is_unsupported(#[case] file: &str, #[case] content: &str, #[ca
     let format = match file {
         "history.jsonl" => 8,
         "restore-test.json" => 3,
-        _ => 6,
+        _ => 7,
     };
     let unsupported = format!("unsupported format {format}");
     for text in [file, &unsupported, "upgrade Lifeboat"] {

@@ -301,6 +301,7 @@ class Steps(ABC):
             "outage",
             "deleted-consumer",
             "failed-call",
+            "lost-response",
             "dependency-outage",
             "malformed-message",
             "rejected-publish",
@@ -317,8 +318,8 @@ class Steps(ABC):
         Place the orders with `subject` and `payload`, as `send` does, or with
         `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
 
-        :param fault: `failed-call`, `failed-work`, `crash-before-call`,
-        `crash-after-call` or `slow-job`.
+        :param fault: `failed-call`, `failed-work`, `lost-response`,
+        `crash-before-call`, `crash-after-call` or `slow-job`.
 
         :param subject: Subject of a stream.
 
@@ -517,6 +518,7 @@ class Steps(ABC):
             "outage",
             "deleted-consumer",
             "failed-call",
+            "lost-response",
             "dependency-outage",
             "malformed-message",
             "rejected-publish",

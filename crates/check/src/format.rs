@@ -14,7 +14,7 @@ pub const KEY: &str = "format";
 /// with its events and findings, and the bounds of known failures. Format 3 adds the steps for consumers, random drills of
 /// subjects, and the release of each run in a track record. Format 4 adds lists of versions in known failures, the
 /// skipped drills of a matrix, `delivery`, and the faults of clients. Format 5 adds `confine`, and
-/// the faults, dependencies and orders of a service. Format 6 adds `each_call`, four faults, and `at-most-once`.
+/// the faults, dependencies and orders of a service. Format 6 adds `each_call`, five faults, and `at-most-once`.
 pub const NEWEST: u64 = 6;
 
 /// The newest format of the results of drills, also as lines of a matrix. Format 3 adds `lifeboat`, format 4 `delivery`,

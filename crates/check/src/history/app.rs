@@ -96,6 +96,8 @@ pub enum AppEvent {
     Called(DependencyCall),
     /// The number of calls to its dependencies since its first delivery. Only format 6 has it.
     CallsCounted(u64),
+    /// The drill has rejected this delivery in its place, so that the message comes again before it is due.
+    Hastened(AppDelivery),
 }
 
 impl AppEvent {

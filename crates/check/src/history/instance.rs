@@ -40,6 +40,8 @@ pub enum CallFault {
     SingleFailure,
     /// The later calls to the same dependency fail too, until the worker has responded or given up.
     LastingFailure,
+    /// The call takes effect, and its connection ends in place of the response.
+    LostResponse,
     KillBefore,
     KillAfter,
     Slowness,
@@ -75,4 +77,12 @@ pub enum CallFate {
     ResponseWithheld,
     Delayed,
     Failed,
+    ResponseLost,
+}
+
+impl CallFate {
+    /// Whether the caller gets an error.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Failed | Self::ResponseLost)
+    }
 }

@@ -187,8 +187,8 @@ impl RunningDrill {
     /// Place the orders with `subject` and `payload`, as `send` does, or with
     /// `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
     ///
-    /// `fault`: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call`
-    /// or `slow-job`.
+    /// `fault`: `failed-call`, `failed-work`, `lost-response`, `crash-before-call`,
+    /// `crash-after-call` or `slow-job`.
     pub async fn each_call(&mut self, fault: &Fault) -> Result {
         self.run_step("each_call", Fields::default().choice("fault", fault)).await
     }
@@ -199,8 +199,8 @@ impl RunningDrill {
     /// Place the orders with `subject` and `payload`, as `send` does, or with
     /// `command`, as `drive` does. `slow-job` begins no further call after 20 seconds.
     ///
-    /// `fault`: `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call`
-    /// or `slow-job`.
+    /// `fault`: `failed-call`, `failed-work`, `lost-response`, `crash-before-call`,
+    /// `crash-after-call` or `slow-job`.
     pub async fn each_call_with(&mut self, fault: &Fault, options: EachCallOptions) -> Result {
         self.run_step("each_call", options.0.choice("fault", fault)).await
     }

@@ -10,7 +10,7 @@ use lifeboat_engine::internal::jetstream::{Connection, ConsumerInfo, OutgoingMes
 
 use super::apps::{App, Circumstances, Custody};
 use super::context::DrillContext;
-use crate::history::{AppConsumer, AppDelivery};
+use crate::history::{AppConsumer, AppDelivery, AppEvent};
 use crate::model::ConsumerRules;
 use crate::traffic::jetstream::AckSubject;
 
@@ -67,7 +67,7 @@ impl DrillContext<'_> {
         }
         let Some(app) = self
             .reader_of(consumer)
-            .filter(|app| !app.faults().depends_on_time())
+            .filter(|app| !app.spec.has_real_timers && !app.faults().depends_on_time())
         else {
             return false;
         };
@@ -96,6 +96,17 @@ impl DrillContext<'_> {
             };
             sequences.filter(is_due).collect()
         });
+        for sequence in &sequences {
+            let unfinished = app.held_messages(|held| {
+                let message = held
+                    .get(consumer, *sequence)
+                    .filter(|message| !message.is_finished());
+                message.map(|message| message.delivery.clone())
+            });
+            if let Some(delivery) = unfinished {
+                app.record(AppEvent::Hastened(delivery));
+            }
+        }
         let rejections = sequences.iter().map(|sequence| {
             let subject = AckSubject::of_pending(consumer, *sequence, info.delivered.consumer);
             respond(connection, subject, "-NAK")

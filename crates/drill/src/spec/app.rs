@@ -59,6 +59,9 @@ pub(crate) struct AppTable {
     /// Start it again if it exits, as a supervisor would
     #[serde(default)]
     restarts: bool,
+    /// After a fault, wait for `ack_wait` and the delays of its NAKs, instead of letting its unfinished messages come again at once
+    #[serde(default)]
+    real_timers: bool,
 }
 
 /// The TLS of an application's addresses.
@@ -83,6 +86,7 @@ pub struct AppSpec {
     pub(crate) dependencies: Vec<Dependency>,
     pub(crate) kill: Option<String>,
     pub(crate) restarts: bool,
+    pub(crate) has_real_timers: bool,
 }
 
 impl AppSpec {
@@ -106,6 +110,7 @@ impl AppSpec {
             dependencies: Vec::new(),
             kill: None,
             restarts: false,
+            has_real_timers: false,
         }
     }
 
@@ -172,6 +177,7 @@ impl AppTable {
                 dependencies: dependencies.collect::<Result<_>>()?,
                 kill: table.kill.as_deref().cloned(),
                 restarts: table.restarts,
+                has_real_timers: table.real_timers,
             };
             app.check_among(apps.iter())
                 .map_err(|text| name.error(text))?;

@@ -77,6 +77,8 @@ pub enum Fault {
     DeletedConsumer,
     /// One call to a dependency fails
     FailedCall,
+    /// One call to a dependency takes effect, and its connection ends in place of the response
+    LostResponse,
     /// A dependency closes its connections, and refuses new ones for three seconds
     DependencyOutage,
     /// The service gets a message that ends after a few bytes
@@ -104,6 +106,7 @@ impl Fault {
     pub(crate) fn effect_on_call(self) -> Option<CallFault> {
         match self {
             Self::FailedCall => Some(CallFault::SingleFailure),
+            Self::LostResponse => Some(CallFault::LostResponse),
             Self::FailedWork => Some(CallFault::LastingFailure),
             Self::CrashBeforeCall => Some(CallFault::KillBefore),
             Self::CrashAfterCall => Some(CallFault::KillAfter),

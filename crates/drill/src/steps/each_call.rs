@@ -11,7 +11,7 @@ use crate::spec::{Fault, OrderTemplate, check_command};
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EachCall {
-    /// `failed-call`, `failed-work`, `crash-before-call`, `crash-after-call` or `slow-job`
+    /// `failed-call`, `failed-work`, `lost-response`, `crash-before-call`, `crash-after-call` or `slow-job`
     fault: Fault,
     /// Subject of a stream
     #[schemars(title = "text")]

@@ -85,7 +85,33 @@ impl ServiceRunner<'_> {
         let collisions = std::mem::take(&mut tally.collisions);
         self.run_together(collisions, profile, Some(1), &mut tally)
             .await?;
-        Ok(tally.into_rows())
+        let mut rows = tally.into_rows();
+        self.confirm_failures(&mut rows, profile).await?;
+        Ok(rows)
+    }
+
+    /// Repeats the drills that can have failed because they have skipped a wait. That is slow, so it stops at a sure failure.
+    async fn confirm_failures(
+        &self,
+        rows: &mut [DrillRow],
+        profile: &Profile,
+    ) -> Result<(), Failure> {
+        // Each crash costs a whole `ack_wait`.
+        rows.sort_by_key(|row| row.drill == ServiceDrill::Crash);
+        let is_sure = |row: &DrillRow| row.verdict() == Verdict::Fail && !row.depends_on_timers();
+        while !rows.iter().any(is_sure)
+            && let Some(row) = rows.iter_mut().find(|row| row.depends_on_timers())
+        {
+            let name = row.drill.name();
+            ui::status(&format!(
+                "{name}: a lease can explain that failure, so the drill runs again with real timers"
+            ));
+            let batch = Batch::with_real_timers(row.drill);
+            let source = self.save(&batch, profile)?;
+            *row = self.run(batch, &source).await?.row;
+            announce(row, "");
+        }
+        Ok(())
     }
 
     async fn run_together(
@@ -140,21 +166,20 @@ impl ServiceRunner<'_> {
                     "{name}: each of these faults now gets its own drill"
                 ));
                 running.extend(batch.faults.iter().copied().map(Batch::single).map(&start));
-                if row.verdict() == Verdict::Fail {
+                if row.verdict() == Verdict::Fail && !row.depends_on_timers() {
                     tally.shared_failures.push((batch, row));
                 }
             }
         }
     }
 
-    /// A drill that runs again has its file already.
+    /// A drill that runs again replaces its file.
     fn save(&self, batch: &Batch, profile: &Profile) -> Result<Source, Failure> {
         let path = self.directory.join(format!("{}.toml", batch.drill.name()));
         let text = self.service.scenario(batch, profile);
-        if !path.exists() {
-            create(&path, &remove_secrets(&text), 0o600)
-                .map_err(|error| cannot("write", &path, &error))?;
-        }
+        let _replaced = std::fs::remove_file(&path);
+        create(&path, &remove_secrets(&text), 0o600)
+            .map_err(|error| cannot("write", &path, &error))?;
         Ok(Source::parse(&path, text)?)
     }
 

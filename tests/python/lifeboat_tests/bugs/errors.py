@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
+import time
 
 from nats.aio.msg import Msg
 from nats.js.errors import APIError
@@ -134,3 +135,45 @@ async def responds_instead_of_acknowledging(shop: Shop) -> None:
     async for message in shop.messages():
         await bill_message(message)
         await message.respond(b"+ACK" if shop.is_fixed else b"done")
+
+
+@service
+async def repeats_call_without_key(shop: Shop) -> None:
+    async def work(message: Msg) -> None:
+        method = "PUT" if shop.is_fixed else "POST"
+        try:
+            await bill(order_of(message), method=method)
+        except OSError:
+            await bill(order_of(message), method=method)
+
+    await shop.work(work)
+
+
+@service
+async def terminates_before_dead_letter(shop: Shop) -> None:
+    await shop.js.add_stream(name="DEAD", subjects=["dead.>"])
+    async for message in shop.messages():
+        try:
+            await bill_message(message)
+        except OSError:
+            steps = [message.term(), shop.js.publish("dead.orders", message.data)]
+            for step in reversed(steps) if shop.is_fixed else steps:
+                await step
+        else:
+            await message.ack()
+
+
+@service
+async def holds_lease_for_too_long(shop: Shop) -> None:
+    """It takes a message whose lease has not expired for a repeat."""
+    expiries: dict[str, float] = {}
+    lease = 0.5 if shop.is_fixed else 60
+    async for message in shop.messages():
+        try:
+            if expiries.get(order_of(message), 0) < time.monotonic():
+                expiries[order_of(message)] = time.monotonic() + lease
+                await bill_message(message)
+        except OSError:
+            await message.nak(1)
+        else:
+            await message.ack()

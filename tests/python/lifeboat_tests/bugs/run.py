@@ -24,6 +24,7 @@ from lifeboat_tests.readme import expect_shown
 
 RUN_SECONDS = 900
 FAILED = 10
+FAILURES = ["single-failure", "lasting-failure", "lost-response"]
 SHOWN_IN_README = "acts-in-background"
 
 
@@ -57,10 +58,11 @@ class Case:
         elif not any(self.bug.cause in (drill["cause"] or "") for drill in drills):
             return "another cause"
         hits = [row["hits"] for row in result["calls"] if row["call"] == "PUT /bills"]
-        expected = dict.fromkeys(["single-failure", "lasting-failure"], self.bug.calls)
+        expected = dict.fromkeys(FAILURES, self.bug.calls)
         if self.bug.calls and hits != [expected]:
             return f"the faults have hit {hits}"
-        return compare_with_bills(drills, billed) if self.bug.bills else None
+        is_counted = self.bug.bills and not self.bug.runs_twice
+        return compare_with_bills(drills, billed) if is_counted else None
 
 
 def compare_with_bills(drills: list[Any], billed: list[str]) -> str | None:

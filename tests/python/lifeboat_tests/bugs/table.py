@@ -17,6 +17,8 @@ class Bug:
     send: str = 'orders.new={"order": "{id}"}'
     # How often each fault of the drill has to hit `PUT /bills`.
     calls: int | None = None
+    # The bills of a drill that is repeated with real timers are in no row.
+    runs_twice: bool = False
 
 
 ONCE = ("--delivery", "exactly-once")
@@ -62,6 +64,16 @@ ERRORS = [
     Bug("exits-at-each-delivery", "poison-message", "each restart", ("--restart",)),
     Bug("ignores-full-stream", "rejected-publish", "maximum messages", bills=False),
     Bug("repeats-what-it-may-skip", "crash", "repeated the work", AT_MOST_ONCE),
+    Bug("repeats-call-without-key", "failed-work", "lost its response", ONCE),
+    Bug(
+        "terminates-before-dead-letter", "poison-message", "dead letter with JetStream"
+    ),
+    Bug(
+        "holds-lease-for-too-long",
+        "failed-work",
+        "the next one without",
+        runs_twice=True,
+    ),
     Bug("publishes-for-some-orders", "lost-delivery", None),
     Bug("responds-instead-of-acknowledging", "none", "never acknowledged"),
 ]

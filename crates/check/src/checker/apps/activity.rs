@@ -179,6 +179,7 @@ impl Activity {
             | AppEvent::Instance(_)
             | AppEvent::Called(_)
             | AppEvent::CallsCounted(_)
+            | AppEvent::Hastened(_)
             | AppEvent::Unrecorded { .. }
             | AppEvent::StreamFound { .. } => {}
         }

@@ -3,7 +3,7 @@
 use super::items::Items;
 use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
-use crate::checker::state::{Journey, Work, Worker};
+use crate::checker::state::{Journey, Sending, Work, Worker};
 use crate::history::{AppEvent, Event, FaultKind, InstanceChange};
 
 /// A service may exit after an error, and let its supervisor start it again. From this many exits on, that is a loop.
@@ -21,6 +21,9 @@ pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
                 let part = stream.part_of(worker);
                 if exits >= CRASH_LOOP && worker.has_received_again(journey) {
                     return problems.add(&part, journey, Harm::Fatal, Cause::CrashLoop(exits));
+                }
+                if has_late_dead_letter(service, stream, worker, journey) {
+                    return problems.add(&part, journey, Harm::Endangered, Cause::LateDeadLetter);
                 }
                 if let Some(name) = unused_stream
                     && is_given_up(service, stream, worker, journey)
@@ -72,6 +75,41 @@ fn find_unused_dead_letter_stream<'a>(service: &Service<'a>) -> Option<&'a str> 
         .first()
         .filter(|_| is_unused)
         .map(|stream| stream.name)
+}
+
+/// No fault hits a dead letter, because a worker can have no delivery left for it. The order of the two messages shows enough.
+fn has_late_dead_letter<'a>(
+    service: &Service<'a>,
+    stream: &ServiceStream<'a>,
+    worker: &Worker<'a>,
+    journey: &Journey<'a>,
+) -> bool {
+    let entries = journey.entries.iter();
+    let mut exchanges =
+        entries.flat_map(|entry| service.timeline.exchanges(stream.name, entry.sequence));
+    let finish = exchanges.find(|exchange| {
+        exchange.consumer == worker.consumer().name
+            && matches!(exchange.what, AppEvent::Acked(ack) if ack.is_final && ack.attempt.is_some())
+    });
+    // An earlier stage of a pipeline has passed the message on before it failed.
+    let Some(finish) = finish.filter(|_| {
+        worker.has_received_again(journey) || worker.work(journey) == Some(Work::Terminated)
+    }) else {
+        return false;
+    };
+    let streams = service.streams.iter();
+    let letters = streams
+        .filter(|other| is_for_dead_letters(other.name) && other.name != stream.name)
+        .flat_map(|other| &other.journeys)
+        .filter(|letter| letter.ids.iter().any(|id| journey.ids.contains(id)));
+    let attempts: Vec<_> = letters
+        .flat_map(|letter| &letter.sending)
+        .flat_map(Sending::attempts)
+        .collect();
+    !attempts.is_empty()
+        && !attempts
+            .iter()
+            .any(|attempt| attempt.asks_for_ack && attempt.event < finish.event)
 }
 
 fn is_for_dead_letters(stream: &str) -> bool {

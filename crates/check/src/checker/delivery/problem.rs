@@ -29,6 +29,8 @@ pub(super) enum Harm {
     Fatal,
     /// The work of the message always fails, and the worker has kept it nowhere.
     Dropped,
+    /// The same would have happened after a fault at its dead letter.
+    Endangered,
     /// The message was never stored, and the service has reported that to its caller.
     Refused,
     /// No worker selects the message, which can be meant for another service.
@@ -51,9 +53,11 @@ impl Harm {
             Self::Overdue => Some(FindingKind::Redelivered),
             Self::Overtaken => Some(FindingKind::Reordered),
             Self::NeverStored => forbids_losses.then_some(FindingKind::AppLost),
-            Self::GivenUp | Self::NotProcessed | Self::NeverDone | Self::Dropped => {
-                forbids_losses.then_some(FindingKind::Undelivered)
-            }
+            Self::GivenUp
+            | Self::NotProcessed
+            | Self::NeverDone
+            | Self::Dropped
+            | Self::Endangered => forbids_losses.then_some(FindingKind::Undelivered),
             Self::Fatal => Some(FindingKind::AppExited),
             Self::Waiting => Some(FindingKind::AppStalled),
             Self::Refused | Self::Unselected | Self::PossibleRepeat | Self::Unknown => None,
@@ -84,6 +88,7 @@ pub(super) enum Cause<'a> {
     CrashLoop(usize),
     /// With the name of the stream for dead letters.
     NoDeadLetter(&'a str),
+    LateDeadLetter,
     RetriesWithinOutage,
     NoWorker,
     ConsumerDeleted,
@@ -105,6 +110,7 @@ pub(super) enum Cause<'a> {
     AckBeforePublish,
     NotIdempotent,
     StoredTwice,
+    RepeatedCall,
     CrashAfterWork,
     /// With the `ack_wait` of the consumer.
     SlowJob(Duration),

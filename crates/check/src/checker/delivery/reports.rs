@@ -126,7 +126,11 @@ pub(super) fn cause_of_repeat<'a>(
         Some(Cause::CrashAfterWork)
     } else if worker.has_received_again(journey) {
         Some(Cause::NotIdempotent)
+    } else if worker.has_seen_twice(journey) {
+        Some(Cause::StoredTwice)
     } else {
-        worker.has_seen_twice(journey).then_some(Cause::StoredTwice)
+        let mishap = timeline.mishap_of_ack(worker, journey);
+        matches!(mishap, Some(Mishap::FailureBefore | Mishap::FailureAfter))
+            .then_some(Cause::RepeatedCall)
     }
 }

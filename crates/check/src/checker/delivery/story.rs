@@ -6,9 +6,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::moment::{Entry, Moment, Party};
-use super::problem::{Example, Harm, Problem};
+use super::problem::{Cause, Example, Harm, Problem};
 use super::service::Service;
 use super::surroundings::describe_surroundings;
+use super::timeline::Exchange;
 use crate::checker::finding::Part;
 use crate::checker::index::Attempt;
 use crate::history::{AppAck, AppEvent, PublishOutcome, SENDER};
@@ -27,6 +28,9 @@ pub struct MessageStory {
     pub kind: FindingKind,
     /// Oldest first. Empty if no message was recorded.
     pub moments: Vec<Moment>,
+    /// Whether the message came again early, so that a lease of the service can explain the failure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub depends_on_timers: bool,
 }
 
 impl MessageStory {
@@ -36,6 +40,7 @@ impl MessageStory {
                 cause: problem.to_string(),
                 kind,
                 moments: Vec::new(),
+                depends_on_timers: false,
             };
         };
         let mut entries = Vec::from_iter(example.attempts.iter().flat_map(describe_attempt));
@@ -60,6 +65,7 @@ impl MessageStory {
             | Harm::Replayed
             | Harm::Fatal
             | Harm::Dropped
+            | Harm::Endangered
             | Harm::Refused
             | Harm::Unselected
             | Harm::PossibleRepeat
@@ -69,6 +75,7 @@ impl MessageStory {
             cause: format!("{name} was {harm}. {}", problem.cause),
             kind,
             moments: shorten(merge_repeats(&entries)),
+            depends_on_timers: depends_on_timers(service, problem, example),
         }
     }
 
@@ -77,6 +84,25 @@ impl MessageStory {
         let line = |moment: &Moment| format!("{:>7}  {}", moment.time(), moment.text);
         self.moments.iter().map(line).collect()
     }
+}
+
+fn exchanges_of<'a>(service: &Service<'a>, example: &Example<'_>) -> Vec<Exchange<'a>> {
+    let mut streams = service.streams.iter();
+    let stream = streams.find(|stream| Some(stream.name) == example.part.stream());
+    let exchanges = stream.into_iter().flat_map(|stream| {
+        let sequences = example.sequences.iter();
+        sequences.flat_map(|sequence| service.timeline.exchanges(stream.name, *sequence))
+    });
+    exchanges.copied().collect()
+}
+
+/// A worker that finds a lease skips the message, or uses up its deliveries.
+fn depends_on_timers(service: &Service<'_>, problem: &Problem<'_>, example: &Example<'_>) -> bool {
+    let mut exchanges = exchanges_of(service, example).into_iter();
+    matches!(
+        problem.cause,
+        Cause::TakenForRepeat | Cause::MaxDeliver(_) | Cause::Terminated
+    ) && exchanges.any(|exchange| matches!(exchange.what, AppEvent::Hastened(_)))
 }
 
 fn describe_attempt(attempt: &Attempt<'_>) -> Vec<Entry> {
@@ -131,16 +157,7 @@ fn describe_exchanges(service: &Service<'_>, example: &Example<'_>) -> Vec<Entry
         Part::Consumer { name, .. } => Some(name),
         Part::Stream(_) | Part::App(_) => None,
     };
-    let stream = service
-        .streams
-        .iter()
-        .find(|stream| Some(stream.name) == example.part.stream());
-    let exchanges = stream.into_iter().flat_map(|stream| {
-        example
-            .sequences
-            .iter()
-            .flat_map(|sequence| service.timeline.exchanges(stream.name, *sequence))
-    });
+    let exchanges = exchanges_of(service, example).into_iter();
     let mut entries: Vec<Entry> = Vec::new();
     let mut receivers = BTreeMap::new();
     let workers = service.streams.iter().flat_map(|stream| &stream.workers);
@@ -166,6 +183,11 @@ fn describe_exchanges(service: &Service<'_>, example: &Example<'_>) -> Vec<Entry
                 Party::Servers,
                 Party::Servers,
                 "a fault dropped its delivery",
+            ),
+            AppEvent::Hastened(_) => Moment::new(
+                Party::Servers,
+                Party::Servers,
+                "the drill skipped the wait for its next delivery",
             ),
             AppEvent::Acked(ack) => {
                 let instance = ack.attempt.and_then(|attempt| *receivers.get(&attempt)?);

@@ -132,6 +132,11 @@ fn describe_call(
             Party::Dependency,
             "and the response did not arrive",
         ),
+        CallFate::ResponseLost => (
+            Party::Dependency,
+            Party::Worker,
+            "which took effect, but lost its response",
+        ),
         CallFate::Delayed => (Party::Worker, Party::Dependency, "which was slow"),
         CallFate::Failed => (Party::Dependency, Party::Worker, "and the call failed"),
     };

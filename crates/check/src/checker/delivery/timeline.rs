@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::checker::index::{EventNumber, HistoryIndex};
 use crate::checker::state::{Journey, Worker};
-use crate::history::{AccountFact, AppEvent, CallFate, Event, InstanceChange, ServiceFact};
+use crate::history::{AccountFact, AppEvent, Event, InstanceChange, ServiceFact};
 
 /// A publish that has no response this long before a crash can have failed for another reason.
 const RESPONSE_WITHIN_US: u64 = 5_000_000;
@@ -63,9 +63,9 @@ impl<'a> Timeline<'a> {
                 continue;
             };
             let (consumer, sequence) = match what {
-                AppEvent::Delivered(delivery) | AppEvent::DeliveryDropped(delivery) => {
-                    (&delivery.consumer, delivery.sequence)
-                }
+                AppEvent::Delivered(delivery)
+                | AppEvent::DeliveryDropped(delivery)
+                | AppEvent::Hastened(delivery) => (&delivery.consumer, delivery.sequence),
                 AppEvent::Acked(ack) | AppEvent::Terminated(ack) => (&ack.consumer, ack.sequence),
                 AppEvent::Instance(instance) => {
                     if let InstanceChange::Killed | InstanceChange::Exited { .. } = instance.change
@@ -77,7 +77,7 @@ impl<'a> Timeline<'a> {
                     }
                     continue;
                 }
-                AppEvent::Called(call) if call.fate == CallFate::Failed => {
+                AppEvent::Called(call) if call.fate.is_failure() => {
                     timeline.failed_calls.push(event);
                     continue;
                 }

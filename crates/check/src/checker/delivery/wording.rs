@@ -61,6 +61,7 @@ impl fmt::Display for Harm {
         f.write_str(match self {
             Self::NeverStored | Self::Refused => "never stored",
             Self::StoredAgain => "stored twice",
+            Self::Endangered => "given up too early",
             Self::GivenUp | Self::Dropped => "given up",
             Self::Fatal => "fatal to the service",
             Self::Waiting => "still waiting at the end",
@@ -171,6 +172,10 @@ impl fmt::Display for Cause<'_> {
             Self::IgnoredFailure => write!(f, "A call failed, and the worker acknowledged the message anyway. Check the result of that call, and respond with a NAK after an error"),
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
                 Let the dependency reject the repeat: derive a unique key or an idempotency key from the message, or store its ID in the transaction of the work"),
+            Self::RepeatedCall => write!(f, "A call lost its response, and the worker or its library repeated it. \
+                Give the call an idempotency key, or do not repeat it"),
+            Self::LateDeadLetter => write!(f, "The worker finished the message before a stream had acknowledged its dead letter, so an error or a crash loses both. \
+                Publish the dead letter with JetStream first, and wait for its acknowledgement"),
             Self::StoredTwice => write!(f, "The publisher has stored the message twice, and the worker did both. Give all attempts the same Nats-Msg-Id"),
             Self::RepeatedInReport => write!(f, "The consumer delivered the message only once, so the worker has repeated a call itself, or the report has too many items. \
                 Report each piece of work once; with several workers, report the work of each `consumer` separately"),
@@ -191,7 +196,7 @@ impl fmt::Display for PublisherMistake<'_> {
             Self::NeverSent { order } => {
                 let example = order.map_or_else(String::new, |id| format!(", such as {}", id.escape_debug()));
                 write!(f, "The service accepted messages that it never sent to a stream{example}. \
-                    Accept a message only after a stream has acknowledged it, or keep it in an outbox until then")
+                    Accept a message only after a stream has acknowledged it. With an outbox, mark its row as sent only then")
             }
             Self::NoStream { subject } => write!(f, "No stream listens on {}. Correct the subject, and check the result of each publish", subject.escape_debug()),
             Self::ReusedId => write!(f, "The client used one Nats-Msg-Id for different payloads, so the stream discarded them as duplicates. \

@@ -91,6 +91,12 @@ struct Connection {
 }
 
 impl Connection {
+    fn close(&self, fate: CallFate) -> Vec<Passage> {
+        self.record(fate);
+        self.failure.notify_one();
+        vec![Passage::Pause(Box::pin(std::future::pending()))]
+    }
+
     fn record(&self, fate: CallFate) {
         self.recording.record(AppEvent::Called(DependencyCall {
             instance: self.instance,
@@ -119,11 +125,10 @@ impl Tap for Connection {
                 Some(vec![Passage::Pause(end), Passage::Bytes(bytes.to_vec())])
             }
             CallTreatment::Fail => {
-                self.record(CallFate::Failed);
                 self.has_failed = true;
-                self.failure.notify_one();
-                Some(vec![Passage::Pause(Box::pin(std::future::pending()))])
+                Some(self.close(CallFate::Failed))
             }
+            CallTreatment::LoseResponse => Some(self.close(CallFate::ResponseLost)),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::history::{AppConsumer, AppDelivery, AppEvent, CallFate, InstanceChange};
+use crate::history::{AppConsumer, AppDelivery, AppEvent, InstanceChange};
 
 /// Beyond this number, the oldest messages are forgotten.
 const MAX_MESSAGES: usize = 20_000;
@@ -99,7 +99,7 @@ impl HeldMessages {
                     });
                 }
             }
-            AppEvent::Called(call) if call.fate == CallFate::Failed => {
+            AppEvent::Called(call) if call.fate.is_failure() => {
                 self.last_traffic_us = at_us;
                 self.set_back(at_us);
             }

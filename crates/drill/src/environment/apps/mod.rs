@@ -6,6 +6,7 @@
 //! With `lost = "after-backup"`, a restore may undo the application's later changes to streams and consumers. A durable
 //! consumer that the application deleted before the backup has to stay deleted.
 
+mod active_fault;
 mod app;
 mod client_faults;
 mod dependencies;

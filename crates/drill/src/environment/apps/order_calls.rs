@@ -163,7 +163,7 @@ impl OrderCalls {
         if is_first {
             conversation.stage = Stage::Between;
             if let Some(name) = conversation.reader.read(bytes) {
-                self.begin_call(conversation, name);
+                self.begin_call(conversation, name, self.has_current_id(bytes));
             }
         }
         self.add_use(conversation, bytes);
@@ -186,7 +186,7 @@ impl OrderCalls {
         piece
     }
 
-    fn begin_call(&mut self, conversation: &mut Conversation, name: CallName) {
+    fn begin_call(&mut self, conversation: &mut Conversation, name: CallName, has_id: bool) {
         let call = Call {
             dependency: conversation.dependency.clone(),
             name: name.clone(),
@@ -200,14 +200,12 @@ impl OrderCalls {
             .filter(|last| last.order == self.order);
         let follows_id = last.as_ref().is_some_and(|last| last.has_id);
         let previous = last.map(|last| last.name);
-        if self.repetitions.len() >= MAX_POSITIONS {
-            self.repetitions.clear();
-        }
-        let repetitions = self
-            .repetitions
-            .entry((call, previous.clone()))
-            .or_default();
-        let repetition = std::mem::replace(repetitions, *repetitions + 1);
+        // The number of polls depends on the time that an order takes.
+        let repetition = if self.polled.contains(&call) && !has_id {
+            0
+        } else {
+            self.count_repetition(call, previous.clone())
+        };
         self.count += 1;
         conversation.stage = Stage::Request;
         conversation.last = Some(LastCall {
@@ -215,11 +213,23 @@ impl OrderCalls {
             name,
             previous,
             follows_id,
-            has_id: false,
+            has_id,
             repetition,
             is_during_work: self.is_working(),
             number: self.count,
         });
+    }
+
+    fn count_repetition(&mut self, call: Call, previous: Option<CallName>) -> u64 {
+        if self.repetitions.len() >= MAX_POSITIONS {
+            self.repetitions.clear();
+        }
+        let repetitions = self.repetitions.entry((call, previous)).or_default();
+        std::mem::replace(repetitions, *repetitions + 1)
+    }
+
+    fn has_current_id(&self, bytes: &[u8]) -> bool {
+        self.marks.back().is_some_and(|marks| marks.occur_in(bytes))
     }
 
     /// A driver that writes to other addresses still greets and monitors the given one, so logins do not count.
@@ -250,7 +260,7 @@ impl OrderCalls {
             .as_mut()
             .filter(|_| conversation.stage != Stage::Between)
         {
-            last.has_id |= self.marks.back().is_some_and(|marks| marks.occur_in(bytes));
+            last.has_id |= self.has_current_id(bytes);
         }
         let current = conversation.current();
         Piece {
@@ -272,8 +282,7 @@ impl OrderCalls {
             previous: last.previous.clone(),
             has_id: last.has_id,
             follows_id: last.follows_id,
-            // The number of polls depends on the time that an order takes.
-            repetition: if is_polled { 0 } else { last.repetition },
+            repetition: last.repetition,
             is_polled: is_polled && !concerns_order,
         })
     }

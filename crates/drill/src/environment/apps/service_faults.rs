@@ -8,10 +8,10 @@ use lifeboat_wait::pause_for;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::active_fault::{ActiveFault, Failures};
 use super::instances::Instances;
-use super::order_calls::{Conversation, OrderCalls, Piece};
+use super::order_calls::{Conversation, OrderCalls};
 use super::plan::{CrashPoint, Hit, Plan};
-use super::poison::Poison;
 use crate::history::{AppDelivery, AppEvent, CallFate, CallFault};
 use crate::interception::{Candidate, Treatment};
 use crate::spec::MessageKind;
@@ -19,11 +19,6 @@ use lifeboat_archive::internal::protocol::Message;
 
 /// The finished messages that show how many calls each one needs.
 const MEASURED_MESSAGES: u64 = 3;
-/// A worker has given up if it makes no call for this time after a failure.
-const SILENCE: Duration = Duration::from_millis(2500);
-/// From this many failures on, a library is repeating the call, and its pauses grow.
-const RETRIES: u64 = 3;
-const SILENCE_BETWEEN_RETRIES: Duration = Duration::from_secs(10);
 
 /// What happens to a piece of a request or a response.
 pub(super) enum CallTreatment {
@@ -31,6 +26,7 @@ pub(super) enum CallTreatment {
     /// The fate is set if it is worth recording.
     Hold(Cue, Option<CallFate>),
     Fail,
+    LoseResponse,
 }
 
 pub(crate) struct ServiceFaults {
@@ -46,68 +42,11 @@ pub(crate) struct ServiceFaults {
 
 #[derive(Default)]
 struct State {
-    fault: Option<Fault>,
+    fault: Option<ActiveFault>,
     calls: OrderCalls,
     /// The number of calls before the first delivery of the drill.
     calls_before_work: Option<u64>,
     responses: u64,
-}
-
-struct Fault {
-    plan: Plan,
-    hit: watch::Sender<Option<Hit>>,
-    delivery: Option<AppDelivery>,
-    deliveries: u64,
-    calls_before_delivery: Option<u64>,
-    failures: Option<Failures>,
-    /// Whether nothing that the service sends arrives any more. SIGSTOP does not reach a container.
-    is_cut_off: bool,
-    poison: Poison,
-}
-
-/// A lasting failure, while it lasts.
-struct Failures {
-    dependency: String,
-    count: u64,
-    last_at: Instant,
-}
-
-impl Fault {
-    fn has_hit(&self) -> bool {
-        self.hit.borrow().is_some()
-    }
-
-    /// Only the first hit counts.
-    fn strike(&self, hit: Hit) {
-        if !self.has_hit() {
-            let delivery = self.delivery.clone();
-            self.hit.send_replace(Some(Hit { delivery, ..hit }));
-        }
-    }
-
-    /// Returns the fault of a call if this piece is its aim.
-    fn strike_call(
-        &self,
-        piece: &Piece,
-        faults: &[CallFault],
-        calls: &OrderCalls,
-    ) -> Option<CallFault> {
-        let Plan::Call(fault, aim) = &self.plan else {
-            return None;
-        };
-        if self.has_hit()
-            || !faults.contains(fault)
-            || !aim.matches(piece, self.calls_before_delivery)
-        {
-            return None;
-        }
-        self.strike(Hit {
-            position: piece.position.clone(),
-            is_during_work: calls.is_working(),
-            ..Hit::default()
-        });
-        Some(*fault)
-    }
 }
 
 impl ServiceFaults {
@@ -127,16 +66,7 @@ impl ServiceFaults {
         self.delay.send_replace(None);
         let mut state = self.state.lock();
         state.calls.forget_deliveries();
-        state.fault = Some(Fault {
-            plan,
-            hit,
-            delivery: None,
-            deliveries: 0,
-            calls_before_delivery: None,
-            failures: None,
-            is_cut_off: false,
-            poison: Poison::default(),
-        });
+        state.fault = Some(ActiveFault::new(plan, hit));
         receiver
     }
 
@@ -197,21 +127,9 @@ impl ServiceFaults {
         )
     }
 
-    /// Whether calls still fail, because the worker has neither responded nor given up.
     pub(crate) fn is_failing(&self) -> bool {
         let state = self.state.lock();
-        let failures = state
-            .fault
-            .as_ref()
-            .and_then(|fault| fault.failures.as_ref());
-        failures.is_some_and(|failures| {
-            let silence = if failures.count < RETRIES {
-                SILENCE
-            } else {
-                SILENCE_BETWEEN_RETRIES
-            };
-            failures.last_at.elapsed() < silence
-        })
+        state.fault.as_ref().is_some_and(ActiveFault::is_failing)
     }
 
     pub(crate) fn calls<T>(&self, access: impl FnOnce(&mut OrderCalls) -> T) -> T {
@@ -228,7 +146,7 @@ impl ServiceFaults {
             .unwrap_or_default()
     }
 
-    fn freeze(&self, fault: &mut Fault) {
+    fn freeze(&self, fault: &mut ActiveFault) {
         fault.is_cut_off = true;
         self.instances.freeze();
     }
@@ -270,23 +188,7 @@ impl ServiceFaults {
             return is_outgoing.then_some(Treatment::Drop);
         }
         if let Some(delivery) = &candidate.delivery {
-            fault.deliveries += 1;
-            fault.delivery = Some(delivery.clone());
-            fault.calls_before_delivery.get_or_insert(calls.count);
-            match fault.plan {
-                Plan::Poison => fault.poison.add(delivery, message, calls),
-                Plan::Malformed => {
-                    let malformed_payload = fault.poison.add_or_cut(delivery, message);
-                    fault.strike(Hit {
-                        malformed_payload,
-                        ..Hit::default()
-                    });
-                }
-                Plan::SlowWork { deliveries } if fault.deliveries >= deliveries => {
-                    fault.strike(Hit::default())
-                }
-                Plan::SlowWork { .. } | Plan::Crash(_) | Plan::Call(..) | Plan::Outage { .. } => {}
-            }
+            fault.add_delivery(delivery, message, calls);
         }
         let Plan::Crash(point) = fault.plan else {
             return None;
@@ -393,9 +295,14 @@ impl ServiceFaults {
         };
         match fault.strike_call(
             &piece,
-            &[CallFault::KillAfter, CallFault::Slowness],
+            &[
+                CallFault::LostResponse,
+                CallFault::KillAfter,
+                CallFault::Slowness,
+            ],
             &state.calls,
         ) {
+            Some(CallFault::LostResponse) => CallTreatment::LoseResponse,
             Some(CallFault::KillAfter) => {
                 self.freeze(fault);
                 CallTreatment::Hold(for_ever(), Some(CallFate::ResponseWithheld))

@@ -135,7 +135,7 @@ impl DrillContext<'_> {
             Fault::Deployment => self.replace_oldest_instance(app).await,
             Fault::Backlog => self.slow_all_work(app, consumer).await,
             Fault::SlowJob => self.slow_one_job(app, consumer).await,
-            Fault::FailedCall => Ok(()),
+            Fault::FailedCall | Fault::LostResponse => Ok(()),
             Fault::FailedWork => self.keep_failing(app, &hit).await,
             Fault::DependencyOutage => self.keep_away(app, &hit, fault.length).await,
             // These last until the other messages are done.
