@@ -167,11 +167,11 @@ impl fmt::Display for Cause<'_> {
             Self::ConsumerExpires => write!(f, "The consumer has lost its position. An outage can outlast its inactive_threshold, so remove that setting"),
             Self::ConsumerLost => write!(f, "The consumer has lost its position. Give it three replicas, and do not delete it when a worker restarts"),
             Self::UnexplainedOmission => write!(f, "The worker acknowledged it, and the recording does not show why the work is missing. \
-                Acknowledge a message, and mark it as done, only after the work has succeeded"),
+                Do not acknowledge a message, or mark it as done, before the work has succeeded"),
             Self::AckBeforeCall => write!(f, "The worker acknowledged it before the work, and a call then failed. Acknowledge afterwards"),
             Self::IgnoredFailure => write!(f, "A call failed, and the worker acknowledged the message anyway. Check the result of that call, and respond with a NAK after an error"),
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
-                Let the dependency reject the repeat: derive a unique key or an idempotency key from the message, or store its ID in the transaction of the work"),
+                Make the work idempotent: derive a unique key or an idempotency key from the message, or store its ID in the transaction of the work"),
             Self::RepeatedCall => write!(f, "A call lost its response, and the worker or its library repeated it. \
                 Give the call an idempotency key, or do not repeat it"),
             Self::LateDeadLetter => write!(f, "The worker finished the message before a stream had acknowledged its dead letter, so an error or a crash loses both. \
