@@ -408,7 +408,7 @@ fn result_is_inconclusive_if_planned_steps_did_not_run() {
 #[ignore = "slow"]
 async fn one_step_runs_at_a_time_and_the_lab_ends_after_it() {
     let lab = Lab::up(&["--stream", "ORDERS"]);
-    let mut step = lab.lifeboat.command(&["lab", "run", "3s"]);
+    let mut step = lab.lifeboat.command(&["lab", "run", "8s"]);
     let mut step = step.stderr(Stdio::null()).spawn().unwrap();
     let started = until(SHOWN_WITHIN, || async {
         match lab.status()["steps"].as_array().unwrap().len() {
