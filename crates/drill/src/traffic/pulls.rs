@@ -112,3 +112,28 @@ impl Pulls {
 fn parse(payload: &[u8]) -> Map<String, Value> {
     serde_json::from_slice(payload).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[rstest::rstest]
+    #[case::java(r#"{"expires": 30000000000, "idle_heartbeat": 15000000000}"#, 90)]
+    #[case::long_fetch(r#"{"expires": 60000000000}"#, 60)]
+    #[case::count_only("10", 0)]
+    fn a_worker_may_pause_as_long_as_its_pull_request_says(
+        #[case] request: &str,
+        #[case] seconds: u64,
+    ) {
+        let mut pulls = Pulls::default();
+        pulls.send(&Message {
+            subject: b"$JS.API.CONSUMER.MSG.NEXT.ORDERS.billing",
+            subscription: b"",
+            reply: Some(b"_INBOX.1"),
+            headers: b"",
+            payload: request.as_bytes(),
+        });
+        let pause = pulls.longest_pause(&AppConsumer::new("ORDERS", "billing"));
+        assert_eq!(pause, Duration::from_secs(seconds));
+    }
+}
