@@ -288,6 +288,33 @@ async fn concurrent_replacements_keep_the_stream_complete() {
     }
 }
 
+/// The threads of tests and of Tokio have 2 MiB, and their own code needs a part of that.
+#[tokio::test]
+async fn a_replacement_leaves_room_on_a_default_stack() {
+    let context = TestContext::start(1).await;
+    context.create_sample_stream(1, &json!({})).await;
+    let summary = context.back_up(STREAM, "backup").await;
+    let options = RestoreOptions {
+        if_exists: IfExists::Replace,
+        keep_old: Some(context.path("old")),
+        ..RestoreOptions::default()
+    };
+    let (connection, runtime) = (
+        context.connection.clone(),
+        tokio::runtime::Handle::current(),
+    );
+    let (done, result) = tokio::sync::oneshot::channel();
+    let replace = move || {
+        let restore = restore_stream(&connection, &summary.directory, &options, &(), pending());
+        done.send(runtime.block_on(Box::pin(restore)).map(drop))
+    };
+    std::thread::Builder::new()
+        .stack_size(1280 << 10)
+        .spawn(replace)
+        .unwrap();
+    result.await.unwrap().unwrap();
+}
+
 /// Standalone servers do not reject concurrent restores, so the clients lock the name.
 #[tokio::test]
 #[ignore = "slow"]

@@ -130,19 +130,26 @@ impl RestoreJob<'_> {
     }
 
     /// Runs an operation until it ends or the restore is stopped.
-    pub(super) async fn run<T>(&self, operation: impl Future<Output = Result<T>>) -> Result<T> {
-        run_until(&self.stop, operation).await
+    pub(super) fn run<T>(
+        &self,
+        operation: impl Future<Output = Result<T>>,
+    ) -> impl Future<Output = Result<T>> {
+        run_until(&self.stop, operation)
     }
 }
 
 /// Runs an operation until it ends or `stop` is ready.
-pub(crate) async fn run_until<T>(
+pub(crate) fn run_until<T>(
     stop: &Stop<'_>,
     operation: impl Future<Output = Result<T>>,
-) -> Result<T> {
-    tokio::select! {
-        biased;
-        () = stop.clone() => Err(BackupError::Interrupted),
-        result = operation => result,
+) -> impl Future<Output = Result<T>> {
+    // Each caller would hold copies of it on its stack. In a debug build, those of a replacement fill the 2 MiB of a thread.
+    let operation = Box::pin(operation);
+    async move {
+        tokio::select! {
+            biased;
+            () = stop.clone() => Err(BackupError::Interrupted),
+            result = operation => result,
+        }
     }
 }
