@@ -169,7 +169,7 @@ impl fmt::Display for Cause<'_> {
             Self::UnexplainedOmission => write!(f, "The worker acknowledged it, and the recording does not show why the work is missing. \
                 Do not acknowledge a message, or mark it as done, before the work has succeeded"),
             Self::AckBeforeCall => write!(f, "The worker acknowledged it before the work, and a call then failed. Acknowledge afterwards"),
-            Self::IgnoredFailure => write!(f, "A call failed, and the worker acknowledged the message anyway. Check the result of that call, and respond with a NAK after an error"),
+            Self::IgnoredFailure => write!(f, "A call failed, and the worker acknowledged the message anyway. Respond with a NAK after an error, and do not acknowledge before the work has succeeded"),
             Self::NotIdempotent => write!(f, "The worker received a message again, and repeated the work. \
                 Make the work idempotent: derive a unique key or an idempotency key from the message, or store its ID in the transaction of the work"),
             Self::RepeatedCall => write!(f, "A call lost its response, and the worker or its library repeated it. \
