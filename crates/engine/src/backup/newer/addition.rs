@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::placement::Placement;
-use super::progress::History;
+use super::progress::{History, Layout};
 use super::report::MergeReport;
 use crate::backup::undo::content::after;
 use lifeboat_archive::internal::Sequences;
@@ -19,8 +19,10 @@ pub(super) struct Addition {
     pub(super) lacking: Sequences,
     /// The live messages that the stream had removed before the backup.
     pub(super) earlier: Sequences,
-    /// See [`Layout::shared_end`](super::progress::Layout::shared_end).
+    /// See [`Layout::shared_end`].
     pub(super) shared_end: u64,
+    /// See [`Layout::unproven`].
+    pub(super) unproven: Sequences,
     pub(super) recreated: BTreeSet<String>,
     /// The live messages that may leave for a later one of their subject.
     pub(super) replaceable: Sequences,
@@ -28,6 +30,19 @@ pub(super) struct Addition {
 }
 
 impl Addition {
+    pub(super) fn layout(&self, saved_end: u64) -> Layout<'_> {
+        Layout {
+            history: self.history,
+            placement: &self.placement,
+            live: &self.live,
+            lacking: &self.lacking,
+            saved_end,
+            shared_end: self.shared_end,
+            unproven: &self.unproven,
+            recreated: &self.recreated,
+        }
+    }
+
     /// Returns the live messages that are not `retained`, with their sequences in the replaced stream. After a rollback, the backup
     /// can show that a job up to `saved_end` is finished.
     pub(super) fn find_unclaimed(&self, retained: &Sequences, saved_end: u64) -> Sequences {

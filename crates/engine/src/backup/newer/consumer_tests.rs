@@ -143,6 +143,7 @@ fn merge(backup: &Stream, running: &Stream, accident: Accident) -> Stream {
         lacking: &backup.messages.keys().collect(),
         saved_end: backup.last_sequence,
         shared_end: 0,
+        unproven: &Sequences::new(),
         recreated: &recreated.into_iter().collect(),
     };
 

@@ -11,11 +11,12 @@ use super::consumers::{MergedConsumers, Side};
 use super::copies::{CopiedMessages, Dropped};
 use super::counters;
 use super::placement::Placement;
-use super::progress::{History, Layout};
+use super::progress::History;
 use super::realign::realign;
 use super::report::MergeReport;
 use super::request::{MergeRequest, Merged};
 use super::selection::{Draft, Obstacle, Rules};
+use super::truncation::find_unproven;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
@@ -168,6 +169,12 @@ impl Merge {
             end = end.max(self.backup.last_sequence());
         }
 
+        let model = &self.rules.model;
+        let unproven = if model.meaning == Meaning::Events && !model.replaces_messages() {
+            find_unproven(Content::of(&self.backup), self.end.last_sequence, alignment)?
+        } else {
+            Sequences::new()
+        };
         let content = Content::of(replaced);
         let mut placement = Placement::assign(
             content,
@@ -204,6 +211,10 @@ impl Merge {
             shared_end: (alignment.common.max())
                 .filter(|_| reuses_sequences && self.rules.model.meaning == Meaning::Jobs)
                 .unwrap_or(0),
+            unproven: unproven
+                .iter()
+                .filter_map(|original| placement.sequence_of(original))
+                .collect(),
             recreated: replaced.find_recreated_consumers(&self.backup),
             replaceable: Sequences::new(),
             report: MergeReport {
@@ -305,15 +316,7 @@ impl Merge {
             config: &self.request.config,
             consumers,
         };
-        let layout = Layout {
-            history: addition.history,
-            placement: &addition.placement,
-            live: &addition.live,
-            lacking: &addition.lacking,
-            saved_end: self.end.last_sequence,
-            shared_end: addition.shared_end,
-            recreated: &addition.recreated,
-        };
+        let layout = addition.layout(self.end.last_sequence);
         let all = &addition.live | &addition.lacking;
         Ok(MergedConsumers::of(
             saved,

@@ -26,6 +26,7 @@ mod realign;
 mod report;
 mod request;
 mod selection;
+mod truncation;
 
 pub(super) use alignment::has_parted;
 pub(super) use merge::Merge;

@@ -37,6 +37,8 @@ pub(super) struct Layout<'a> {
     pub(super) saved_end: u64,
     /// For a queue that was rolled back, the last job that it still shares with the backup. Otherwise 0.
     pub(super) shared_end: u64,
+    /// The live messages that a consumer can have passed without a delivery, see [`super::truncation`].
+    pub(super) unproven: &'a Sequences,
     /// The consumers that were created again after the backup.
     pub(super) recreated: &'a BTreeSet<String>,
 }
@@ -74,6 +76,13 @@ impl Progress {
             let known = up_to(&(layout.live & matching), layout.saved_end);
             passed |= &known - saved.unfinished(&known);
         }
+        let has_survived = saved.is_some() && !layout.recreated.contains(&live.name);
+        let mut unproven = Sequences::new();
+        if has_survived && !live.is_sourcing() {
+            let pending: Sequences = consumer.state.pending.keys().collect();
+            unproven = (layout.unproven & &passed) - pending;
+            passed -= &unproven;
+        }
 
         let lacking = layout.lacking & matching;
         let wanted = find_wanted(&consumer, saved, &lacking, layout);
@@ -88,7 +97,8 @@ impl Progress {
         let saved_position = saved.map_or(0, |saved| saved.state.delivered.stream);
         let was_pending = awaited.rank(saved_position);
         let mut progress = Self {
-            possible_repeats: (deliveries.at_most.saturating_add(was_pending)).min(awaited.len()),
+            possible_repeats: (deliveries.at_most.saturating_add(was_pending)).min(awaited.len())
+                + unproven.len(),
             undelivered: ((layout.live & matching) - &passed) | &awaited,
             passed: passed | (lacking - &awaited),
             lacks_count: layout.history != History::Continued && !awaited.is_empty(),
