@@ -596,6 +596,14 @@ cases! {
 }
 
 cases! {
+    setbacks:
+    #[ignore = "slow"]
+    worker_gets_what_it_has_skipped_after_a_damaged_block,
+    #[ignore = "slow"]
+    recovery_that_is_killed_in_its_upload_continues,
+}
+
+cases! {
     families:
     purged_stream_and_its_copies_take_one_question,
     keep_newer_repairs_the_copies_too,

@@ -108,7 +108,12 @@ impl RestorePlan {
                 self.action = Action::VerifyExisting;
                 return Ok(());
             }
-            Some(MarkerOwner::Ended) if if_exists != IfExists::Replace => {
+            // For some seconds, a cluster lists the empty rest of a killed upload, but finds no stream for its consumers (measured
+            // on 2.15.1). So it is not saved, and the placeholder names the stream that was.
+            Some(MarkerOwner::Ended)
+                if if_exists != IfExists::Replace
+                    || (self.has_placeholder && info.state.last_seq == 0) =>
+            {
                 self.continue_restore(info);
                 return Ok(());
             }
