@@ -214,13 +214,13 @@ impl StreamRepairs<'_> {
                     lacking.push(format!("{label} by {}", count(messages, "message")));
                     records.remove(&label);
                 }
-                Comparison::Omitted if is_allowed => {
-                    records.entry(label).or_default().state = RepairState::Ended
+                Comparison::Omitted if !is_allowed => uncounted.push(label),
+                Comparison::Failed => uncounted.push(label),
+                Comparison::AsPlanned | Comparison::Omitted => {
+                    let record = records.entry(label).or_default();
+                    record.state = RepairState::Ended;
+                    record.counted_ns = Some(nanoseconds_of(OffsetDateTime::now_utc()));
                 }
-                Comparison::AsPlanned => {
-                    records.entry(label).or_default().state = RepairState::Ended
-                }
-                Comparison::Omitted | Comparison::Failed => uncounted.push(label),
             }
             self.file.save()?;
         }

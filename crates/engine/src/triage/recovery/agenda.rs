@@ -154,7 +154,6 @@ fn find_work(triage: &Triage, stream: &StreamTriage, journal: &Journal) -> Optio
             continued_sources(stream, record).map_or(StreamTask::Count, repair)
         }
         (None, _) => match &stream.evidence.remedy {
-            Remedy::Backups if lacks_only_withdrawn(triage, &label, record) => return None,
             Remedy::Backups => repair(StreamSources::Backups(unused_backups(stream, record)?)),
             Remedy::Continuation => repair(
                 unused_backups(stream, None).map_or(StreamSources::Itself, StreamSources::Backups),
@@ -177,25 +176,18 @@ fn find_work(triage: &Triage, stream: &StreamTriage, journal: &Journal) -> Optio
     Some(StreamWork { label, task })
 }
 
-/// A backup from before the repair of a copy still has the messages that the copy has taken again under other sequences.
-fn lacks_only_withdrawn(triage: &Triage, label: &str, record: Option<&StreamRecord>) -> bool {
-    let accidents = triage
-        .accidents
-        .iter()
-        .filter(|accident| accident.stream == label);
-    let lost: Option<u64> = accidents
-        .map(|accident| accident.figure.map(Figure::messages))
-        .sum();
-    lost.zip(record)
-        .is_some_and(|(lost, record)| (1..=record.withdrawn).contains(&lost))
-}
-
+/// The replacement of a copy looks like an accident beside each earlier backup, also one from the middle of the recovery. The copy
+/// has taken those messages again under other sequences, or is about to.
 fn unused_backups(
     stream: &StreamTriage,
     record: Option<&StreamRecord>,
 ) -> Option<Vec<BackupPlace>> {
     let mut backups = stream.evidence.backups.clone();
-    backups.retain(|backup| record.is_none_or(|record| !record.has_used(backup)));
+    if let Some(record) = record {
+        let is_copy = !stream.evidence.upstreams.is_empty();
+        backups.retain(|backup| !record.has_used(backup));
+        backups.retain(|backup| !is_copy || !record.has_ended_after(backup));
+    }
     (!backups.is_empty()).then_some(backups)
 }
 

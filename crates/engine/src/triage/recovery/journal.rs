@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::Bounds;
 use crate::triage::evidence::BackupPlace;
 use crate::triage::result::{Action, Case, Condition, Step, StreamTriage, Triage};
+use lifeboat_archive::internal::model::parse_time_ns;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Journal {
@@ -56,6 +57,8 @@ pub struct StreamRecord {
     pub left_out: u64,
     /// The messages that its last restore has taken from a copy, which has or gets them under other sequences.
     pub withdrawn: u64,
+    /// When a count has confirmed its last restore, in nanoseconds since 1970.
+    pub counted_ns: Option<i64>,
     /// It can have lost further messages after this time.
     pub unknown_since: Option<String>,
     /// Whether neither a server nor a backup has it.
@@ -84,6 +87,11 @@ impl StreamTriage {
 }
 
 impl StreamRecord {
+    pub(super) fn has_ended_after(&self, backup: &BackupPlace) -> bool {
+        let times = parse_time_ns(&backup.taken_at).zip(self.counted_ns);
+        times.is_some_and(|(taken_ns, counted_ns)| taken_ns <= counted_ns)
+    }
+
     /// Whether a restore has taken from a backup what it can.
     pub(super) fn has_used(&self, backup: &BackupPlace) -> bool {
         let last = self
