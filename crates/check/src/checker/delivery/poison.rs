@@ -84,12 +84,8 @@ fn has_late_dead_letter<'a>(
     worker: &Worker<'a>,
     journey: &Journey<'a>,
 ) -> bool {
-    let entries = journey.entries.iter();
-    let mut exchanges =
-        entries.flat_map(|entry| service.timeline.exchanges(stream.name, entry.sequence));
-    let finish = exchanges.find(|exchange| {
-        exchange.consumer == worker.consumer().name
-            && matches!(exchange.what, AppEvent::Acked(ack) if ack.is_final && ack.attempt.is_some())
+    let finish = service.timeline.of_journey(worker, journey).find(|exchange| {
+        matches!(exchange.what, AppEvent::Acked(ack) if ack.is_final && ack.attempt.is_some())
     });
     // An earlier stage of a pipeline has passed the message on before it failed.
     let Some(finish) = finish.filter(|_| {

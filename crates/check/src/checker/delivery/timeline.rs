@@ -115,6 +115,16 @@ impl<'a> Timeline<'a> {
         exchanges.filter(move |exchange| exchange.consumer == name)
     }
 
+    /// The exchanges of a worker about all entries of a message.
+    pub(super) fn of_journey(
+        &self,
+        worker: &Worker<'a>,
+        journey: &Journey<'a>,
+    ) -> impl Iterator<Item = &Exchange<'a>> {
+        let entries = journey.entries.iter();
+        entries.flat_map(|entry| self.of_worker(worker, entry.sequence))
+    }
+
     /// Returns a delivery that arrived while the worker still had the message: it responded to the earlier delivery afterwards.
     pub(super) fn find_overlap(
         &self,
@@ -142,9 +152,8 @@ impl<'a> Timeline<'a> {
         worker: &Worker<'a>,
         journey: &Journey<'a>,
     ) -> bool {
-        let entries = journey.entries.iter();
-        let repeats: Vec<_> = entries
-            .flat_map(|entry| self.of_worker(worker, entry.sequence))
+        let repeats: Vec<_> = self
+            .of_journey(worker, journey)
             .filter(|exchange| matches!(exchange.what, AppEvent::Delivered(_)))
             .skip(1)
             .collect();
@@ -179,10 +188,7 @@ impl<'a> Timeline<'a> {
         journey: &Journey<'a>,
     ) -> Option<Mishap> {
         let index = worker.check.index;
-        let entries = journey.entries.iter();
-        let exchanges: Vec<_> = entries
-            .flat_map(|entry| self.of_worker(worker, entry.sequence))
-            .collect();
+        let exchanges: Vec<_> = self.of_journey(worker, journey).collect();
         let position = exchanges
             .iter()
             .position(|exchange| matches!(exchange.what, AppEvent::Acked(ack) if ack.is_final))?;
