@@ -15,6 +15,7 @@ pub use super::name_filter::{PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
 pub use super::retention::Retention;
 pub use super::size::{SizeUnits, parse_size};
 pub use super::subject::SubjectPattern;
+pub use super::subject_tree::SubjectTree;
 pub use super::system_filter::SystemFilter;
 pub use super::text::{count, count_or_more, did_you_mean, list_first, list_names, most_similar};
 pub use super::upstreams::{

@@ -15,6 +15,7 @@ mod name_filter;
 mod retention;
 mod size;
 mod subject;
+mod subject_tree;
 mod system_filter;
 mod text;
 mod upstreams;

@@ -7,7 +7,7 @@ use std::str::FromStr;
 /// end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectPattern {
-    tokens: Vec<String>,
+    pub(super) tokens: Vec<String>,
 }
 
 impl FromStr for SubjectPattern {

@@ -20,7 +20,9 @@
 use serde_json::{Map, Value};
 
 use super::consumers::{SavedConsumer, resolve_consumers};
-use crate::model::{Retention, RetentionPolicy, SubjectPattern, count, filter_subjects};
+use crate::model::{
+    Retention, RetentionPolicy, SubjectPattern, SubjectTree, count, filter_subjects,
+};
 use crate::{Archive, Consumer, Pending, Result, Scan, Sequences};
 
 /// The consumers of a backup, with the states that repeat the fewest deliveries and skip none.
@@ -128,7 +130,7 @@ impl Resumption {
         last_dead_letter: Option<u64>,
     ) -> Result<()> {
         let mut wanted = Sequences::new();
-        let mut filtered = Vec::new();
+        let (mut filtered, mut receivers) = (Vec::new(), SubjectTree::default());
         for resumed in &mut self.consumers {
             let state = &resumed.consumer.state;
             let may_repeat =
@@ -147,17 +149,18 @@ impl Resumption {
                 resumed.received = range;
             } else {
                 wanted |= range;
-                filtered.push((filters, &mut resumed.received));
+                for filter in &filters {
+                    receivers.insert(filter, filtered.len());
+                }
+                filtered.push(&mut resumed.received);
             }
         }
         if wanted.is_empty() {
             return Ok(());
         }
         archive.messages(Some(&wanted), &mut |message| {
-            for (filters, received) in &mut filtered {
-                if filters.iter().any(|filter| filter.matches(message.subject)) {
-                    received.insert(message.sequence);
-                }
+            for receiver in receivers.matching(message.subject) {
+                filtered[*receiver].insert(message.sequence);
             }
             Ok(())
         })

@@ -1,23 +1,15 @@
 //! Finds the streams that can have the subjects of a consumer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
 use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{SubjectPattern, filter_subjects};
+use lifeboat_archive::internal::model::{SubjectTree, filter_subjects};
 
-/// The subjects of streams, each with the name of its stream, by their tokens before the first wildcard.
+/// The names of streams, by their subjects.
 #[derive(Debug, Default)]
-pub(super) struct Feeders(BTreeMap<String, Vec<(SubjectPattern, String)>>);
-
-/// Returns the tokens before the first wildcard, each with a dot after it.
-fn literal_prefix(subject: &str) -> String {
-    let literals = subject
-        .split('.')
-        .take_while(|token| !["*", ">"].contains(token));
-    literals.flat_map(|token| [token, "."]).collect()
-}
+pub(super) struct Feeders(SubjectTree<String>);
 
 impl Feeders {
     pub(super) fn add(&mut self, name: &str, stream: &Map<String, Value>) {
@@ -28,14 +20,8 @@ impl Feeders {
         } else if subjects.is_empty() {
             subjects.push(name);
         }
-        for subject in subjects {
-            let entry = self.0.entry(literal_prefix(subject)).or_default();
-            entry.extend(
-                subject
-                    .parse()
-                    .ok()
-                    .map(|pattern| (pattern, name.to_owned())),
-            );
+        for pattern in subjects.iter().filter_map(|subject| subject.parse().ok()) {
+            self.0.insert(&pattern, name.to_owned());
         }
     }
 
@@ -48,21 +34,10 @@ impl Feeders {
     }
 
     fn overlapping(&self, filter: &str) -> BTreeSet<&str> {
-        let (prefix, Ok(filter)) = (literal_prefix(filter), filter.parse()) else {
+        let Ok(filter) = filter.parse() else {
             return BTreeSet::new();
         };
-        let ends = prefix.match_indices('.').map(|(dot, _)| dot + 1);
-        let shorter = [0]
-            .into_iter()
-            .chain(ends)
-            .filter_map(|end| self.0.get(&prefix[..end]));
-        let longer =
-            (self.0.range(prefix.clone()..)).take_while(|(own, _)| own.starts_with(&prefix));
-        let all = shorter
-            .chain(longer.map(|(_, subjects)| subjects))
-            .flatten();
-        (all.filter(|(subject, _)| subject.overlaps(&filter))
-            .map(|(_, name)| name.as_str()))
-        .collect()
+        let names = self.0.overlapping(&filter);
+        names.into_iter().map(String::as_str).collect()
     }
 }

@@ -2,8 +2,10 @@
 //! acknowledged them. An ack floor alone is no evidence: it also passes messages that reached `max_deliver`, and
 //! messages that the server has lost.
 
+use std::collections::HashMap;
+
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::{RetentionPolicy, SubjectPattern, filter_subjects};
+use lifeboat_archive::internal::model::{RetentionPolicy, SubjectTree, filter_patterns};
 use lifeboat_archive::internal::{Consumer, Message};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,11 +20,12 @@ pub(super) enum Acknowledged {
 pub(super) struct Acknowledgements {
     policy: RetentionPolicy,
     consumers: Vec<Position>,
+    /// The indexes of the consumers, by their filters.
+    receivers: SubjectTree<usize>,
 }
 
 #[derive(Debug)]
 struct Position {
-    filters: Vec<SubjectPattern>,
     /// The consumer as it was restored, with every message that waited for an acknowledgement or was given up.
     restored: Option<Consumer>,
     /// Whether it has delivered messages since the restore.
@@ -40,12 +43,17 @@ impl Acknowledgements {
         restored: &[Consumer],
         current: &[ConsumerInfo],
     ) -> Self {
+        let mut receivers = SubjectTree::default();
+        for (index, info) in current.iter().enumerate() {
+            for filter in filter_patterns(&info.config) {
+                receivers.insert(&filter, index);
+            }
+        }
+        let restored = restored.iter().map(|consumer| (&consumer.name, consumer));
+        let restored: HashMap<_, _> = restored.collect();
         let positions = current.iter().map(|info| {
-            let restored = restored.iter().find(|consumer| consumer.name == info.name);
-            let filters = filter_subjects(&info.config);
-            let filters = filters.filter_map(|filter| filter.parse().ok());
+            let restored = restored.get(&info.name).copied();
             Position {
-                filters: filters.collect(),
                 restored: restored.cloned(),
                 has_delivered: info.delivered.consumer > 0
                     && restored.is_none_or(|restored| {
@@ -62,13 +70,14 @@ impl Acknowledgements {
         Self {
             policy,
             consumers: positions.collect(),
+            receivers,
         }
     }
 
     /// Whether every consumer that receives the message has acknowledged it, so that the server may remove it.
     pub(super) fn by_all(&self, message: &Message<'_>) -> Acknowledged {
-        let receivers = self.consumers.iter();
-        let receivers = receivers.filter(|consumer| consumer.receives(message));
+        let receivers = self.receivers.matching(message.subject).into_iter();
+        let receivers = receivers.map(|index| &self.consumers[*index]);
         let acknowledged = receivers.map(|consumer| consumer.has_acknowledged(message.sequence));
         match (self.policy, acknowledged.min()) {
             // Without a consumer, the stream kept the message for another stream that has it as a source.
@@ -79,11 +88,6 @@ impl Acknowledgements {
 }
 
 impl Position {
-    fn receives(&self, message: &Message<'_>) -> bool {
-        let mut filters = self.filters.iter();
-        self.filters.is_empty() || filters.any(|filter| filter.matches(message.subject))
-    }
-
     fn has_acknowledged(&self, sequence: u64) -> Acknowledged {
         let mut was_delivered = false;
         if let Some(restored) = &self.restored {

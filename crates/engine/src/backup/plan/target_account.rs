@@ -1,7 +1,7 @@
 //! The account that a restore writes to. Its streams and limits are fetched once, so that all streams can be
 //! planned without further requests.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
 use semver::Version;
@@ -17,7 +17,7 @@ use crate::jetstream::{
     StreamInfo, StreamListing,
 };
 use crate::links::RunningCopy;
-use lifeboat_archive::internal::model::{Origin, SubjectPattern, upstream_configs};
+use lifeboat_archive::internal::model::{Origin, SubjectTree, upstream_configs};
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;
@@ -89,7 +89,9 @@ impl TargetAccount {
     }
 
     pub(crate) fn stream(&self, name: &str) -> Option<&StreamInfo> {
-        self.streams.infos.iter().find(|info| info.name() == name)
+        let infos = &self.streams.infos;
+        let found = infos.binary_search_by(|info| info.name().cmp(name));
+        infos.get(found.ok()?)
     }
 
     /// Whether copies on these servers get past a rollup only if they allow rollups.
@@ -182,53 +184,27 @@ impl TargetAccount {
     }
 }
 
+/// The names of streams, by their subjects.
 #[derive(Debug, Default)]
-struct SubjectIndex {
-    /// The stream of each subject without wildcards.
-    literals: HashMap<String, String>,
-    /// Subjects with wildcards, and their streams.
-    patterns: Vec<(SubjectPattern, String)>,
-}
-
-fn has_wildcard(subject: &str) -> bool {
-    subject.split('.').any(|token| token == "*" || token == ">")
-}
+struct SubjectIndex(SubjectTree<String>);
 
 impl SubjectIndex {
     fn of(streams: &[StreamInfo]) -> Self {
-        let mut index = Self::default();
+        let mut tree = SubjectTree::default();
         for info in streams {
-            let subjects = info.config["subjects"].as_array().into_iter().flatten();
-            for subject in subjects.filter_map(Value::as_str) {
-                let stream = info.name().to_owned();
-                if !has_wildcard(subject) {
-                    index.literals.insert(subject.to_owned(), stream);
-                } else if let Ok(pattern) = subject.parse() {
-                    index.patterns.push((pattern, stream));
+            for subject in info.settings().subjects() {
+                if let Ok(pattern) = subject.parse() {
+                    tree.insert(&pattern, info.name().to_owned());
                 }
             }
         }
-        index
+        Self(tree)
     }
 
     /// Returns the streams with a subject that overlaps with this one.
     fn overlapping(&self, subject: &str) -> Vec<&str> {
-        let mut streams = Vec::new();
-        let Ok(pattern) = subject.parse::<SubjectPattern>() else {
-            return streams;
-        };
-        let others = self
-            .patterns
-            .iter()
-            .filter(|(other, _)| other.overlaps(&pattern));
-        streams.extend(others.map(|(_, stream)| stream.as_str()));
-        if has_wildcard(subject) {
-            let literals = self.literals.iter();
-            let matching = literals.filter(|(literal, _)| pattern.matches(literal.as_bytes()));
-            streams.extend(matching.map(|(_, stream)| stream.as_str()));
-        } else {
-            streams.extend(self.literals.get(subject).map(String::as_str));
-        }
+        let found = subject.parse().map(|pattern| self.0.overlapping(&pattern));
+        let mut streams: Vec<_> = found.into_iter().flatten().map(String::as_str).collect();
         streams.sort_unstable();
         streams.dedup();
         streams
