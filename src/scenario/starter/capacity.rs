@@ -1,5 +1,7 @@
 //! Finds room for the streams of the first drills. Each replica reserves the `max_bytes` of its stream on its node.
 
+use std::collections::{HashMap, HashSet};
+
 use lifeboat_archive::internal::model::{SizeUnits, parse_size};
 use lifeboat_harness::{Cluster, ConfigError, MAX_NODES, ServerConfig};
 use serde_json::Value;
@@ -34,8 +36,33 @@ impl StoreLimits {
 /// The streams of a system, and the limits of its servers.
 #[derive(Clone, Copy)]
 pub(super) struct Capacity<'a> {
-    pub(super) streams: &'a [StreamSpec],
-    pub(super) limits: StoreLimits,
+    streams: &'a [StreamSpec],
+    limits: StoreLimits,
+    total: Reservations,
+}
+
+/// The bytes that streams reserve in each store.
+#[derive(Clone, Copy, Default)]
+struct Reservations {
+    disk: u128,
+    memory: u128,
+}
+
+impl Reservations {
+    fn add(&mut self, stream: &StreamSpec) {
+        match stream.in_memory {
+            true => self.memory += reserved(stream),
+            false => self.disk += reserved(stream),
+        }
+    }
+
+    fn in_store_of(self, stream: &StreamSpec) -> u128 {
+        if stream.in_memory {
+            self.memory
+        } else {
+            self.disk
+        }
+    }
 }
 
 /// A stream, and the numbers of its nodes.
@@ -46,12 +73,17 @@ fn reserved(stream: &StreamSpec) -> u128 {
     bytes.unwrap_or(0).into()
 }
 
-/// Whether two streams reserve their bytes in the same store.
-fn compete(one: &StreamSpec, other: &StreamSpec) -> bool {
-    one.name != other.name && one.in_memory == other.in_memory && reserved(other) > 0
-}
-
 impl<'a> Capacity<'a> {
+    pub(super) fn new(streams: &'a [StreamSpec], limits: StoreLimits) -> Self {
+        let mut total = Reservations::default();
+        streams.iter().for_each(|stream| total.add(stream));
+        Self {
+            streams,
+            limits,
+            total,
+        }
+    }
+
     /// How many bytes other streams can reserve on a node of this one. Not set if it fits everywhere, or nowhere.
     fn room_beside(self, stream: &StreamSpec) -> Option<u128> {
         let limit = match stream.in_memory {
@@ -59,8 +91,8 @@ impl<'a> Capacity<'a> {
             false => self.limits.disk?,
         };
         let room = u128::from(limit).checked_sub(reserved(stream))?;
-        let others = self.streams.iter().filter(|other| compete(stream, other));
-        (reserved(stream) > 0 && others.map(reserved).sum::<u128>() > room).then_some(room)
+        let others = self.total.in_store_of(stream) - reserved(stream);
+        (reserved(stream) > 0 && others > room).then_some(room)
     }
 
     /// Whether streams compete for room, so that a drill has to place them, and needs an empty node for replaced replicas.
@@ -76,31 +108,21 @@ impl<'a> Capacity<'a> {
         // Two nodes have no quorum without each other, and some drills add two spares.
         let most = MAX_NODES - 2;
         let mut sizes = (replicas.unwrap_or(1)..most).filter(|nodes| *nodes != 2);
-        let fitting = sizes.find(|size| {
-            let placed = self.place(Vec::new(), *size);
-            placed.iter().all(|(stream, nodes)| {
-                nodes
-                    .iter()
-                    .all(|node| self.has_room(stream, *node, &placed))
-            })
-        });
+        let fitting = sizes.find(|size| self.try_place(Vec::new(), *size).1);
         fitting.unwrap_or(most)
-    }
-
-    fn has_room(self, stream: &StreamSpec, node: usize, placed: &[Placed<'_>]) -> bool {
-        let rivals = placed
-            .iter()
-            .filter(|(other, nodes)| nodes.contains(&node) && compete(stream, other));
-        let taken: u128 = rivals.map(|(other, _)| reserved(other)).sum();
-        self.room_beside(stream).is_none_or(|room| taken <= room)
     }
 
     /// Places each stream on the first of its candidates that have room. The other streams that compete for room get any
     /// of `nodes`, because the servers could otherwise fill a chosen node with them.
-    pub(super) fn place(self, mut candidates: Vec<Placed<'a>>, nodes: usize) -> Vec<Placed<'a>> {
+    pub(super) fn place(self, candidates: Vec<Placed<'a>>, nodes: usize) -> Vec<Placed<'a>> {
+        self.try_place(candidates, nodes).0
+    }
+
+    /// Also returns whether all streams have room.
+    fn try_place(self, mut candidates: Vec<Placed<'a>>, nodes: usize) -> (Vec<Placed<'a>>, bool) {
+        let listed: HashSet<_> = candidates.iter().map(|(stream, _)| &stream.name).collect();
         for stream in self.streams {
-            let is_listed = candidates.iter().any(|(one, _)| one.name == stream.name);
-            if !is_listed && self.room_beside(stream).is_some() {
+            if !listed.contains(&stream.name) && self.room_beside(stream).is_some() {
                 candidates.push((stream, (1..=nodes).rev().collect()));
             }
         }
@@ -109,12 +131,21 @@ impl<'a> Capacity<'a> {
             candidates
                 .sort_by_key(|(stream, _)| std::cmp::Reverse((stream.replicas, reserved(stream))));
         }
-        let mut placed: Vec<Placed<'_>> = Vec::new();
-        for (stream, mut nodes) in candidates {
-            nodes.sort_by_key(|node| !self.has_room(stream, *node, &placed));
+        let mut taken = HashMap::<usize, Reservations>::new();
+        let mut all_fit = true;
+        for (stream, nodes) in &mut candidates {
+            let room = self.room_beside(stream);
+            let is_full = |node: &usize| {
+                let reservations = taken.get(node).copied().unwrap_or_default();
+                room.is_some_and(|room| reservations.in_store_of(stream) > room)
+            };
+            nodes.sort_by_key(is_full);
             nodes.truncate(stream.replicas);
-            placed.push((stream, nodes));
+            all_fit &= !nodes.iter().any(is_full);
+            for node in nodes {
+                taken.entry(*node).or_default().add(stream);
+            }
         }
-        placed
+        (candidates, all_fit)
     }
 }

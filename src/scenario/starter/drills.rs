@@ -59,10 +59,7 @@ pub(super) struct Layout<'a> {
 
 impl Drills<'_> {
     pub(super) fn capacity(&self) -> Capacity<'_> {
-        Capacity {
-            streams: self.streams,
-            limits: self.system.store_limits,
-        }
+        Capacity::new(self.streams, self.system.store_limits)
     }
 
     /// The number of nodes, without a spare.

@@ -1,8 +1,12 @@
 //! The temporary cluster of a restore test. Its name, tags and number of nodes follow from the streams of the
 //! backup.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
+
+use tokio::sync::Mutex;
 
 use lifeboat_harness::{Cluster, ClusterBuilder, Error as HarnessError, Runtime};
 
@@ -13,7 +17,7 @@ use crate::environment::connect;
 use crate::model::ConfigUsage;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::offline::is_mirror;
-use lifeboat_engine::internal::backup::{RestoreSeries, StreamBackup};
+use lifeboat_engine::internal::backup::{BackupError, RestoreSeries, StreamBackup, TargetAccount};
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and
@@ -35,6 +39,8 @@ pub(super) struct TestCluster {
     pub(super) tags: Vec<String>,
     pub(super) config_usage: Option<ConfigUsage>,
     pub(super) restores: RestoreSeries,
+    /// The state of each account before its first restore, by alias.
+    first_states: Mutex<BTreeMap<Option<String>, Arc<TargetAccount>>>,
 }
 
 /// Returns the number of replicas that a restored stream will have. The result is limited to what servers support;
@@ -166,6 +172,27 @@ impl TestCluster {
             .map_or(&self.connection, |own| &self.accounts[&own.alias])
     }
 
+    /// Returns the state of the account for the plan of a stream. Listing its streams for each plan would take quadratic time.
+    /// Earlier restores only matter under storage limits, which need a server configuration.
+    pub(super) async fn target_of(
+        &self,
+        stream: &StreamInput,
+    ) -> Result<Arc<TargetAccount>, BackupError> {
+        let fetch = async || {
+            TargetAccount::fetch(self.connection_of(stream))
+                .await
+                .map(Arc::new)
+        };
+        if self.config_usage.is_some() {
+            return fetch().await;
+        }
+        let alias = stream.account.as_ref().map(|account| account.alias.clone());
+        match self.first_states.lock().await.entry(alias) {
+            Entry::Occupied(known) => Ok(Arc::clone(known.get())),
+            Entry::Vacant(unknown) => Ok(Arc::clone(unknown.insert(fetch().await?))),
+        }
+    }
+
     /// Starts a cluster on which all streams can be restored.
     pub(super) async fn start(
         streams: &[StreamInput],
@@ -223,6 +250,7 @@ impl TestCluster {
             tags,
             config_usage,
             restores: RestoreSeries::default(),
+            first_states: Mutex::default(),
         })
     }
 }

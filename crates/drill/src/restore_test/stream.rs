@@ -20,7 +20,7 @@ use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
 use lifeboat_archive::internal::offline::{BackupFiles, OfflineError, verify};
 use lifeboat_engine::internal::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
-    TargetAccount, plan_stream,
+    plan_stream,
 };
 
 pub(super) struct Attempt {
@@ -126,7 +126,7 @@ async fn restore_backup(
         ..RestoreOptions::default()
     };
     let planning = async {
-        let target = TargetAccount::fetch(cluster.connection_of(stream)).await?;
+        let target = cluster.target_of(stream).await?;
         plan_stream(&target, backup, &options).await
     };
     let plan = match planning.await {

@@ -22,11 +22,10 @@ use serde_json::{Map, Value, json};
 use super::MAX_REPLICAS;
 use super::at::{At, Result, SpecError};
 use super::cluster::ClusterSpec;
-use super::definitions::Definitions;
 use super::stream_config::{Config, Place, config_fields};
 use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::{Routing, StreamSource};
-use defined::{StreamDetails, adapt};
+use defined::{Relations, StreamDetails, adapt};
 use entry::NamedEntry;
 use lifeboat_archive::internal::model::Retention;
 use lifeboat_archive::internal::model::config::StreamConfig;
@@ -129,9 +128,9 @@ impl StreamTable {
         cluster: &ClusterSpec,
         earlier: &[StreamSpec],
         expected_replicas: Option<u64>,
-        definitions: &Definitions,
+        relations: &Relations<'_>,
     ) -> Result<StreamSpec> {
-        let defined = definitions.streams.get(&*self.name);
+        let defined = relations.definitions.streams.get(&*self.name);
         let mut details = StreamDetails::default();
         let mut config = Map::new();
         match defined {
@@ -140,9 +139,6 @@ impl StreamTable {
         }
         details.is_defined = defined.is_some();
         details.has_data = defined.is_some_and(|defined| defined.has_data);
-        if earlier.iter().any(|stream| stream.name == *self.name) {
-            return Err(self.name.error(format!("duplicate stream `{}`", self.name)));
-        }
         let replicas = self.replicas(cluster, &config)?;
         config.extend(config_fields(&self.config, Place::Stream)?);
         let (source, subjects) = match defined {
@@ -177,8 +173,7 @@ impl StreamTable {
         self.add_consumers(&mut spec, defined)?;
         let consumers: Vec<_> = spec.all_consumers().cloned().collect();
         spec.expect = self.expect.resolve(&spec.source, &consumers)?;
-        if let Some(reason) = (spec.details.unjudged.take()).or_else(|| spec.obstacle(definitions))
-        {
+        if let Some(reason) = (spec.details.unjudged.take()).or_else(|| spec.obstacle(relations)) {
             spec.leave_unjudged(reason);
         }
         Ok(spec)

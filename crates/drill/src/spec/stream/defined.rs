@@ -1,6 +1,6 @@
 //! Adapts the streams of `definitions` to a drill, and names what the drill cannot judge.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde_json::{Map, Value, json};
 
@@ -136,11 +136,10 @@ impl StreamSpec {
     }
 
     /// Why the checkers cannot judge its messages, as far as its own configuration shows.
-    pub(super) fn obstacle(&self, definitions: &Definitions) -> Option<String> {
+    pub(super) fn obstacle(&self, relations: &Relations<'_>) -> Option<String> {
         let (config, is_published) = (&self.config, self.source.is_published());
         let is_consumed = StreamConfig::of(config).is_queue();
-        let mut defined = definitions.streams.values();
-        let is_copied = defined.any(|one| upstreams(&one.config).any(|name| name == self.name));
+        let is_copied = relations.upstreams.contains(self.name.as_str());
         let reason = if is_published && is_set(config, "no_ack") {
             "it acknowledges no message (no_ack)"
         } else if !self.details.routing.is_supported() {
@@ -163,11 +162,36 @@ impl StreamSpec {
         {
             "without a consumer, consumed and lost messages look the same"
         } else {
-            let mut streams = definitions.streams.iter();
-            let (name, _) = streams.find(|(_, other)| republishes_to(&other.config, config))?;
+            let mut republishers = relations.republishers.iter();
+            let (name, _) = republishers.find(|(_, other)| republishes_to(other, config))?;
             return Some(format!("{name} republishes messages to it"));
         };
         Some(reason.to_owned())
+    }
+}
+
+/// The defined streams, and what they do to each other.
+pub(super) struct Relations<'a> {
+    pub(super) definitions: &'a Definitions,
+    /// The streams that another one copies.
+    upstreams: HashSet<&'a str>,
+    republishers: BTreeMap<&'a str, &'a Config>,
+}
+
+impl<'a> Relations<'a> {
+    fn of(definitions: &'a Definitions) -> Self {
+        let mut relations = Self {
+            definitions,
+            upstreams: HashSet::new(),
+            republishers: BTreeMap::new(),
+        };
+        for (name, stream) in &definitions.streams {
+            relations.upstreams.extend(upstreams(&stream.config));
+            if stream.config.get("republish").is_some_and(Value::is_object) {
+                relations.republishers.insert(name, &stream.config);
+            }
+        }
+        relations
     }
 }
 
@@ -195,9 +219,10 @@ pub(crate) fn resolve_streams(
 ) -> Result<Vec<StreamSpec>> {
     let none = Definitions::default();
     let definitions = defined.map_or(&none, |(_, definitions)| definitions);
+    let declared: HashSet<_> = tables.iter().map(|table| table.name.as_str()).collect();
     let implied = defined.iter().flat_map(|(paths, definitions)| {
         let names = definitions.streams.keys();
-        let names = names.filter(|name| tables.iter().all(|table| *table.name != **name));
+        let names = names.filter(|name| !declared.contains(name.as_str()));
         names.map(|name| StreamTable::named(paths.with(name.clone())))
     });
     let implied: Vec<_> = implied.collect();
@@ -209,9 +234,15 @@ pub(crate) fn resolve_streams(
     let (own, copies): (Vec<_>, Vec<_>) =
         all.partition(|(_, config)| upstreams(config).next().is_none());
     let copies = group_upstreams_first(copies, |(table, config)| (table.name.as_str(), config));
-    let mut streams = Vec::new();
+    let relations = Relations::of(definitions);
+    let (mut streams, mut names) = (Vec::new(), HashSet::new());
     for (table, _) in own.into_iter().chain(copies.into_iter().flatten()) {
-        let stream = table.resolve(cluster, &streams, expected_replicas, definitions)?;
+        if !names.insert(table.name.as_str()) {
+            return Err(table
+                .name
+                .error(format!("duplicate stream `{}`", table.name)));
+        }
+        let stream = table.resolve(cluster, &streams, expected_replicas, &relations)?;
         table.check_standby(&stream, recovery)?;
         streams.push(stream);
     }

@@ -1,7 +1,7 @@
 //! Chooses the subjects of the workload, so that every subject of a stream, every filter of a consumer and every filter of a
 //! copy gets messages.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
@@ -136,10 +136,19 @@ impl StreamSpec {
 /// Chooses the subjects of all streams, and notes the filters that none of them matches.
 pub(crate) fn choose_subjects(streams: &mut [StreamSpec]) {
     let mut reached = BTreeSet::new();
+    let mut copy_indexes = BTreeMap::<String, BTreeSet<usize>>::new();
+    for (index, copy) in streams.iter().enumerate() {
+        for upstream in copy.source.upstreams() {
+            copy_indexes
+                .entry(upstream.clone())
+                .or_default()
+                .insert(index);
+        }
+    }
     for index in 0..streams.len() {
         let stream = &streams[index];
-        let copies = streams.iter();
-        let copies = copies.filter(|copy| copy.source.upstreams().contains(&stream.name));
+        let copies = copy_indexes.get(&stream.name).into_iter().flatten();
+        let copies = copies.map(|copy| &streams[*copy]);
         let family = || copies.clone().chain([stream]);
         let has_choice = |one: &StreamSpec| {
             one.details.is_defined
