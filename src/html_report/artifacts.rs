@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::error::HtmlReportError;
 use super::logs::NodeLog;
-use crate::checker::Run;
+use crate::checker::{LoadedHistory, Run};
 use crate::compat::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
 use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
 use crate::matrix::{Results, SkipList, SkippedDrill, Table, read_skipped};
@@ -15,7 +15,6 @@ use crate::restore_test::RestoreTest;
 use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::internal::files;
 use lifeboat_check::format::check_format_up_to;
-use lifeboat_check::history::{TimedEvent, read_partial_history};
 use lifeboat_drill::internal::compat::words::stored_name;
 
 const HISTORY: &str = "history.jsonl";
@@ -38,7 +37,7 @@ pub(super) struct RunArtifacts {
     pub(super) directory: PathBuf,
     /// `None` if the run was interrupted.
     pub(super) record: Option<Run>,
-    pub(super) events: Vec<TimedEvent>,
+    pub(super) history: LoadedHistory,
     pub(super) scenario_text: String,
     /// `None` if the scenario is missing or invalid.
     pub(super) scenario: Option<Scenario>,
@@ -95,13 +94,6 @@ impl RunArtifacts {
         let record = stored_name(directory, Run::FILE)
             .map(|name| read_json(&resolve(directory, name)?, "run result", &RUN_RECORD))
             .transpose()?;
-        let history = stored_name(directory, HISTORY).unwrap_or(HISTORY);
-        let (events, truncated) = read_partial_history(&resolve(directory, history)?)?;
-        if let Some(error) = truncated {
-            problems.push(format!(
-                "the last line of the history is truncated: {error}"
-            ));
-        }
         let file = directory.join("scenario.toml");
         let read = || {
             io::read_to_string(files::open(&files::resolve_inside(
@@ -119,11 +111,23 @@ impl RunArtifacts {
                 "lost messages are not listed, because the scenario is invalid: {error}"
             ));
         });
+        let path = resolve(
+            directory,
+            stored_name(directory, HISTORY).unwrap_or(HISTORY),
+        )?;
+        let rules = scenario.as_ref().ok().map(crate::drill::rules);
+        let (history, truncated) = LoadedHistory::read(rules.as_ref(), &path)?;
+        if let Some(error) = truncated {
+            problems.insert(
+                0,
+                format!("the last line of the history is truncated: {error}"),
+            );
+        }
         let logs = NodeLog::read_all(directory, &mut problems);
         Ok(Self {
             directory: directory.to_owned(),
             record,
-            events,
+            history,
             scenario_text,
             scenario: scenario.ok(),
             logs,

@@ -36,10 +36,10 @@ struct RunInfo {
 
 /// Renders the report.
 pub(super) fn render(run: &RunArtifacts) -> Markup {
-    let index = HistoryIndex::new(&run.events);
+    let index = run.history.index();
     let info = run_info(run, &index.server_versions);
-    let mut timeline = Timeline::new(&run.events, run.scenario.as_ref());
-    let cluster = ClusterTimeline::new(&run.events, timeline.end);
+    let mut timeline = Timeline::new(&run.history, run.scenario.as_ref());
+    let cluster = ClusterTimeline::new(&run.history.events, timeline.end);
     let started_at = parse_time(&info.started_at);
     let record = run.record.as_ref();
     let result = record.map_or("no result", |record| record.result().name());
@@ -86,7 +86,7 @@ pub(super) fn render(run: &RunArtifacts) -> Markup {
         @if let Some(report) = report.filter(has_other_losses) { (lost_messages(run, &index, model.as_ref(), report)) }
         (replicas::section(&index))
         (steps(&timeline))
-        (logs::section(&run.logs, started_at, ready_us(&run.events), &timeline))
+        (logs::section(&run.logs, started_at, ready_us(&run.history.events), &timeline))
         @if info.runtime == KUBERNETES { (kubernetes_events::section(&run.directory, started_at)) }
         (scenario(run))
         (run_again(run, &info))
@@ -113,7 +113,7 @@ fn ready_us(events: &[TimedEvent]) -> Option<u64> {
 /// Returns the parameters from the first event of the history. Without it, the scenario's name defaults to the name of
 /// the directory.
 fn run_info(run: &RunArtifacts, versions: &[String]) -> RunInfo {
-    let started = run.events.iter().find_map(|event| {
+    let started = run.history.events.iter().find_map(|event| {
         let Event::DrillStarted {
             scenario,
             server,
@@ -338,7 +338,7 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
                     }
                     @if info.runtime == KUBERNETES { "Its chart and values are not: name the original scenario file instead. " }
                 } @else { "The server version and the seed are unknown. " }
-                "All artifacts, including " (pluralize(run.events.len(), "event")) ", are in "
+                "All artifacts, including " (pluralize(run.history.events.len() + run.history.omitted_events, "event")) ", are in "
                 code { (directory.display()) } "."
             }
         }

@@ -6,7 +6,7 @@ use super::artifacts::RunArtifacts;
 use super::document::metric;
 use super::format::{number, optional_seconds};
 use super::losses;
-use crate::checker::{CheckReport, FindingKind, Metrics, RecoveryMetrics, check};
+use crate::checker::{CheckReport, FindingKind, Metrics, RecoveryMetrics};
 use crate::drill::rules;
 use crate::model::TestResult;
 
@@ -86,7 +86,7 @@ pub(super) fn differences(run: &RunArtifacts) -> Vec<String> {
     let (Some(record), Some(scenario)) = (&run.record, &run.scenario) else {
         return Vec::new();
     };
-    let mut checked = check(&rules(scenario), &run.events);
+    let mut checked = run.history.check(&rules(scenario)).report;
     // Earlier releases, whose results have no coverage, ended the recovery time by other rules.
     if record.coverage.is_empty() {
         checked.metrics.recovery_seconds = record.report.metrics.recovery_seconds;

@@ -4,14 +4,14 @@ use maud::{Markup, html};
 
 use super::document::table;
 use super::format::{number, pluralize};
-use crate::checker::{HistoryIndex, Replica};
+use crate::checker::{HistoryIndex, Replica, StreamIndex};
 
 /// Renders a table with a row for each replica.
 pub(super) fn section(index: &HistoryIndex<'_>) -> Markup {
     let streams = index.streams.values();
     let replicas = streams.flat_map(|stream| {
         let replicas = stream.replicas.iter();
-        replicas.map(|(node, replica)| (stream.name, *node, replica))
+        replicas.map(move |(node, replica)| (stream, *node, replica))
     });
     let replicas: Vec<_> = replicas.collect();
     html! {
@@ -29,18 +29,22 @@ pub(super) fn section(index: &HistoryIndex<'_>) -> Markup {
     }
 }
 
-fn row(stream: &str, node: &str, replica: &Replica<'_>) -> Markup {
+fn row(stream: &StreamIndex<'_>, node: &str, replica: &Replica<'_>) -> Markup {
     let source = match replica.unreadable {
         Some(reason) => format!("unreadable: {reason}"),
         None if replica.reported.is_some() => String::from("reported by the server"),
         None if replica.is_complete => String::from("read from disk"),
         None => String::from("partly read from disk"),
     };
-    let state = replica.reported.unwrap_or_else(|| replica.stored_state());
+    let state = replica.reported.unwrap_or_else(|| {
+        let mut stored = replica.stored_state();
+        stored.messages += stream.thinned;
+        stored
+    });
     let is_empty = replica.reported.is_none() && replica.messages.is_empty();
     html! {
         tr {
-            td { (stream) }
+            td { (stream.name) }
             td { (node) }
             td .right { (number(state.messages)) }
             td .nowrap {

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use super::app_progress::AppProgress;
 use super::format::us_to_seconds;
-use crate::checker::{HistoryIndex, Model, WriteOutage, recovery_span, write_outage};
+use crate::checker::{
+    HistoryIndex, LoadedHistory, Model, WriteOutage, recovery_span, write_outage,
+};
 use crate::scenario::Scenario;
 use lifeboat_check::history::{
     AckOutcome, AppEvent, Event, PublishOutcome, StepResult, TimedEvent,
@@ -99,16 +101,16 @@ pub(super) struct ConsumerProgress {
 impl Timeline {
     /// Builds the timeline of a history. The scenario supplies the consumers, and whether the stream can
     /// recover at all.
-    pub(super) fn new(events: &[TimedEvent], scenario: Option<&Scenario>) -> Self {
-        let index = HistoryIndex::new(events);
+    pub(super) fn new(history: &LoadedHistory, scenario: Option<&Scenario>) -> Self {
+        let (events, index) = (&history.events, history.index());
         let during = events.iter().filter(|event| is_during_drill(&event.event));
         let last = during.map(|event| event.at_us).max().unwrap_or_default();
         let end_us = last.clamp(SECOND / 100, MAX_END_US);
         let mut timeline = Self {
             end: us_to_seconds(end_us),
             write_outage: write_outage(&index),
-            publishes: publishes(events, end_us),
-            consumers: consumers(events, &index, scenario, end_us),
+            publishes: publishes(history, end_us),
+            consumers: consumers(history, &index, scenario, end_us),
             ..Self::default()
         };
         let rules = scenario.map(crate::drill::rules);
@@ -193,12 +195,21 @@ fn is_during_drill(event: &Event) -> bool {
 }
 
 /// Counts publishes by outcome.
-fn publishes(events: &[TimedEvent], end_us: u64) -> PublishCounts {
+fn publishes(history: &LoadedHistory, end_us: u64) -> PublishCounts {
     let fits = |width: &u64| end_us / (width * SECOND) < MAX_COLUMNS;
     let width = COLUMN_SECONDS.into_iter().find(fits);
     let width = width.map_or(end_us / MAX_COLUMNS + 1, |seconds| seconds * SECOND);
     let mut columns = vec![Column::default(); to_usize(end_us / width) + 1];
-    for event in events {
+    for at_us in history
+        .omitted
+        .values()
+        .flat_map(|omitted| &omitted.published_us)
+    {
+        if let Some(column) = columns.get_mut(to_usize(at_us / width)) {
+            column.acknowledged += 1;
+        }
+    }
+    for event in &history.events {
         let outcome = if let Event::PublishFinished { outcome, .. } = &event.event {
             outcome
         } else if let Event::App {
@@ -227,11 +238,12 @@ fn publishes(events: &[TimedEvent], end_us: u64) -> PublishCounts {
 
 /// Returns the progress of every consumer, including those that acknowledged nothing.
 fn consumers(
-    events: &[TimedEvent],
+    history: &LoadedHistory,
     index: &HistoryIndex<'_>,
     scenario: Option<&Scenario>,
     end_us: u64,
 ) -> Vec<ConsumerProgress> {
+    let events = &history.events;
     let streams = scenario.into_iter();
     let streams = streams.flat_map(|scenario| &scenario.setup.streams);
     let mut published: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
@@ -253,6 +265,18 @@ fn consumers(
         if stream.of_workload().next().is_some() {
             let times = stream.of_workload().map(|message| message.acked_at_us);
             published.insert(stream.name, times.collect());
+        }
+    }
+    for (stream, omitted) in &history.omitted {
+        published
+            .entry(stream)
+            .or_default()
+            .extend(&omitted.published_us);
+        for (consumer, times) in &omitted.consumed_us {
+            consumed
+                .entry((stream, consumer))
+                .or_default()
+                .extend(times);
         }
     }
     let apps = AppProgress::new(events);
@@ -387,9 +411,13 @@ replicas = 3
         load(Path::new("t.toml"), &text).unwrap()
     }
 
+    fn timeline_of(events: &[TimedEvent]) -> Timeline {
+        Timeline::new(&events.to_vec().into(), None)
+    }
+
     #[test]
     fn includes_idle_consumers_and_mirrors_without_publishers() {
-        let consumers = Timeline::new(&drill(), Some(&scenario("nothing"))).consumers;
+        let consumers = Timeline::new(&drill().into(), Some(&scenario("nothing"))).consumers;
         let names: Vec<_> = consumers
             .iter()
             .map(|own| (own.consumer.as_str(), own.published.is_empty()))
@@ -418,7 +446,7 @@ replicas = 3
             at(3, end(StepResult::Withdrawn { reason })),
             at(4, recovered()),
         ];
-        let timeline = Timeline::new(&events, None);
+        let timeline = timeline_of(&events);
         assert_eq!((timeline.faults, timeline.recoveries), (vec![], vec![]));
         events.extend([
             at(5, fault()),
@@ -426,7 +454,7 @@ replicas = 3
             at(7, recovered()),
             at(8, fault()),
         ]);
-        let timeline = Timeline::new(&events, None);
+        let timeline = timeline_of(&events);
         assert_eq!((timeline.faults.len(), timeline.recoveries.len()), (2, 1));
     }
 
@@ -451,7 +479,7 @@ replicas = 3
             .zip(events)
             .map(|(second, event)| at(second * SECOND, event))
             .collect();
-        let recoveries = Timeline::new(&events, None).recoveries;
+        let recoveries = timeline_of(&events).recoveries;
         let recoveries: Vec<_> = recoveries.iter().map(|one| (one.at, &*one.text)).collect();
         assert_eq!(
             recoveries,
@@ -519,7 +547,7 @@ replicas = 3
 
     #[test]
     fn places_steps_faults_and_outages_in_time() {
-        let timeline = Timeline::new(&drill(), Some(&scenario("nothing")));
+        let timeline = Timeline::new(&drill().into(), Some(&scenario("nothing")));
         assert!((timeline.end - 10.0).abs() < 1e-9, "{}", timeline.end);
         assert_eq!(timeline.faults[0].text, "kill n1");
         assert_eq!(timeline.steps[0].to, Some(1.2));
@@ -532,14 +560,14 @@ replicas = 3
 
     #[test]
     fn has_no_recovery_time_if_the_scenario_expects_an_empty_stream() {
-        let timeline = Timeline::new(&drill(), Some(&scenario("before-fault")));
+        let timeline = Timeline::new(&drill().into(), Some(&scenario("before-fault")));
         assert_eq!(timeline.recovery, None);
-        assert_eq!(Timeline::new(&drill(), None).recovery, None);
+        assert_eq!(timeline_of(&drill()).recovery, None);
     }
 
     #[test]
     fn counts_publishes_in_the_second_they_ended() {
-        let publishes = Timeline::new(&drill(), None).publishes;
+        let publishes = timeline_of(&drill()).publishes;
         assert!((publishes.width - 1.0).abs() < 1e-9);
         assert_eq!(publishes.columns.len(), 11);
         let counts = |second: usize| {
@@ -554,7 +582,7 @@ replicas = 3
 
     #[test]
     fn counts_a_repeated_acknowledgement_once() {
-        let consumers = Timeline::new(&drill(), None).consumers;
+        let consumers = timeline_of(&drill()).consumers;
         assert_eq!(consumers.len(), 1);
         let own = &consumers[0];
         assert_eq!(own.consumed.last().map(|(_, count)| *count), Some(1));
@@ -586,7 +614,7 @@ replicas = 3
             );
             at(at_us, Event::App { app, what })
         });
-        let timeline = Timeline::new(&Vec::from_iter(events), None);
+        let timeline = timeline_of(&Vec::from_iter(events));
         assert_eq!(timeline.publishes.columns[0].acknowledged, 2);
         let own = &timeline.consumers[0];
         assert_eq!(own.readers.as_deref(), Some("app shop"));
@@ -596,7 +624,7 @@ replicas = 3
 
     #[test]
     fn accepts_empty_histories_and_extreme_times() {
-        let empty = Timeline::new(&[], Some(&scenario("nothing")));
+        let empty = Timeline::new(&LoadedHistory::default(), Some(&scenario("nothing")));
         assert!(empty.end > 0.0);
         assert_eq!(empty.publishes.columns.len(), 1);
         let end = StepResult::Done;
@@ -611,7 +639,7 @@ replicas = 3
             ),
             at(0, Event::WorkloadStopped),
         ];
-        let timeline = Timeline::new(&late, Some(&scenario("nothing")));
+        let timeline = Timeline::new(&late.to_vec().into(), Some(&scenario("nothing")));
         assert!(timeline.end.is_finite());
         assert!(timeline.publishes.columns.len() <= 121);
         assert_eq!(timeline.steps, Vec::new());

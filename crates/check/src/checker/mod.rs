@@ -32,7 +32,7 @@ pub use verdict::check;
 pub use {
     apps::{Activity, SilentConsumer},
     checks::{consumer_violations, stream_changes},
-    history_file::check_file,
+    history_file::{LoadedHistory, OmittedMessages, check_file},
     index::{HistoryIndex, Replica, StreamIndex},
     metrics::{RecoveryMetrics, count_consumed, losses, recovery_span, write_outage},
     runbook::RunbookFailure,

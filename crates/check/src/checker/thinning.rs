@@ -166,6 +166,9 @@ impl Survey {
                 | AccountFact::UnusedAccount { .. }
                 | AccountFact::ConsumersObserved { .. }
                 | AccountFact::OutOfScope { .. }
+                | AccountFact::ServerVersion { .. }
+                | AccountFact::FinalCluster(_)
+                | AccountFact::UnhealthyAllowed
                 | AccountFact::Unjudged { .. } => {}
                 _ => return None,
             },
@@ -202,8 +205,8 @@ impl Survey {
         self.is_plain.then_some(self)
     }
 
-    /// Returns an event of the same history as the checkers get it.
-    pub(crate) fn thin(&self, mut timed: TimedEvent) -> Option<TimedEvent> {
+    /// Adapts an event of the same history. Returns whether the checkers get it.
+    pub(crate) fn thin(&self, timed: &mut TimedEvent) -> bool {
         if let Event::ReplicaRead {
             stream, messages, ..
         } = &mut timed.event
@@ -216,14 +219,7 @@ impl Survey {
             let number = usize::try_from(number_of(stream, id)?).ok()?;
             self.streams.get(stream)?.messages.get(number)
         });
-        message
-            .is_none_or(|message| message.is_kept)
-            .then_some(timed)
-    }
-
-    /// The number of messages that are left out of each stream.
-    pub(crate) fn thinned(&self) -> impl Iterator<Item = (&str, u64)> {
-        (self.streams.iter()).map(|(name, stream)| (name.as_str(), stream.thinned))
+        message.is_none_or(|message| message.is_kept)
     }
 }
 

@@ -222,7 +222,7 @@ pub fn read_history(path: &Path) -> Result<Vec<TimedEvent>, HistoryError> {
 /// # Errors
 /// [`HistoryError::Line`] for the first complete line that is not a valid event, and [`HistoryError::Io`] of the kind
 /// [`io::ErrorKind::Unsupported`] for a newer format.
-pub fn read_partial_history(
+pub(crate) fn read_partial_history(
     path: &Path,
 ) -> Result<(Vec<TimedEvent>, Option<HistoryError>), HistoryError> {
     let mut events = Vec::new();

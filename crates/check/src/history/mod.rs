@@ -30,8 +30,8 @@ pub use bucket::{BucketObject, BucketValue};
 pub use client::ClientEvent;
 pub use disk::DiskEvent;
 pub use event::{Event, STANDBY};
-pub(crate) use file::visit_history;
-pub use file::{HistoryError, HistoryWriter, read_history, read_partial_history};
+pub use file::{HistoryError, HistoryWriter, read_history};
+pub(crate) use file::{read_partial_history, visit_history};
 pub use loss_scope::LossScope;
 pub use observation::{
     NodeObservation, NodeStatus, Observation, ReplicaObservation, StreamObservation, WorkloadStatus,

@@ -32,7 +32,7 @@ pub struct StreamIndex<'a> {
     /// The acknowledged messages of all clients, in the order of their acknowledgements.
     pub acknowledged: Vec<AckedMessage<'a>>,
     /// The number of further messages that were left out of the history, because they are flawless.
-    pub(crate) thinned: u64,
+    pub thinned: u64,
     pub(crate) sizes: Sizes,
     /// Publishes by the region of the client, in the order in which they ended.
     pub(crate) regions: BTreeMap<&'a str, Vec<RegionalPublish>>,

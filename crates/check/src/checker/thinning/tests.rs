@@ -8,7 +8,7 @@ use fastrand::Rng;
 use flate2::read::GzDecoder;
 
 use super::*;
-use crate::checker::history_file::confirm_pass;
+use crate::checker::history_file::LoadedHistory;
 use crate::checker::{StreamRules, check};
 use crate::model::TestResult;
 
@@ -89,29 +89,19 @@ fn mutate(events: &mut Vec<TimedEvent>, random: &mut Rng) {
 #[test]
 fn a_thinned_history_passes_only_if_the_whole_one_does_with_the_same_metrics() {
     let (rules, recorded) = recording();
-    let mut survey = Survey::new(&rules).unwrap();
-    recorded.iter().for_each(|event| survey.add(event));
-    assert!(
-        survey
-            .finish()
-            .unwrap()
-            .thinned()
-            .map(|(_, number)| number)
-            .sum::<u64>()
-            > 20
-    );
     let (mut confirmed, mut failed) = (0, 0);
     for seed in 0..1000 {
         let (mut events, mut random) = (recorded.clone(), Rng::with_seed(seed));
         (0..seed % 3).for_each(|_| mutate(&mut events, &mut random));
         let whole = check(&rules, &events);
         failed += u32::from(whole.result != TestResult::Pass);
-        let Ok(thinned) = confirm_pass(&rules, |visit| {
+        let Ok(thinned) = LoadedHistory::thin(&rules, |visit| {
             events.iter().cloned().for_each(visit);
             Ok::<(), Infallible>(())
         });
         if let Some(thinned) = thinned {
-            assert_eq!(thinned.report, whole, "seed {seed}");
+            assert_eq!(thinned.check(&rules).report, whole, "seed {seed}");
+            assert!(seed % 3 > 0 || thinned.omitted_events > 100, "seed {seed}");
             confirmed += 1;
         }
     }
