@@ -526,6 +526,17 @@ cases! {
 }
 
 cases! {
+    distant:
+    events_continue_in_order_after_a_lost_connection,
+    one_message_among_many_takes_few_requests,
+    #[ignore = "slow"]
+    many_keys_return_with_their_history,
+    many_objects_return_whole,
+    #[ignore = "slow"]
+    many_streams_are_saved_and_created_together,
+}
+
+cases! {
     undone:
     deleted_keys_return_and_written_ones_stay,
     keys_go_back_to_a_time_in_a_repository,

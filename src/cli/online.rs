@@ -82,7 +82,7 @@ pub(crate) struct BackupAccount {
     pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,
-    /// Number of streams to back up in parallel, if the link is fast enough
+    /// Number of streams to back up in parallel; several small ones count as one
     #[arg(long, short, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Continue an interrupted or incomplete backup
@@ -109,7 +109,7 @@ pub(crate) struct BackupArgs {
     /// Chunk size, such as 64KiB [default: 512 KiB, or half of the server's limit]
     #[arg(long, value_name = "SIZE", value_parser = chunk_size)]
     pub chunk_size: Option<usize>,
-    /// Maximum data in flight, such as 1MiB [default: 4 MiB; servers before 2.12.5 ignore it]
+    /// Maximum data in flight, such as 1MiB [default: 4 to 16 MiB, by the round trip; servers before 2.12.5 ignore it]
     #[arg(long, value_name = "SIZE", value_parser = window_size)]
     pub window_size: Option<usize>,
     /// Maximum number of retries of a failed snapshot
@@ -199,7 +199,7 @@ pub(crate) struct RestoreAccount {
     pub directory: Option<PathBuf>,
     #[command(flatten)]
     pub names: Names,
-    /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
+    /// Number of streams to restore in parallel; several small ones count as one
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Restore nothing if any stream can't be restored
@@ -236,7 +236,7 @@ pub(crate) struct RestoreSystem {
     /// Push the JWTs that the servers lack, and restore no streams
     #[arg(long)]
     pub only_jwts: bool,
-    /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
+    /// Number of streams to restore in parallel; several small ones count as one
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     /// Restore no stream if any account or stream can't be restored

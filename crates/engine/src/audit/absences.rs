@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::StreamExt as _;
-
 use super::absence::Absence;
 use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
 use super::facts::{Facts, StreamFacts};
@@ -13,10 +11,10 @@ use super::pair::{Comparison, Pair};
 use super::reader::Reader;
 use super::unchecked::Unchecked;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
-use crate::jetstream::Connection;
+use crate::jetstream::{Connection, Pipeline, StreamInfo};
 
-/// The number of streams that are compared at the same time.
-const MAX_CONCURRENT: usize = 8;
+/// The number of small streams that are compared at the same time. Each can read its backup.
+const MAX_COMPARISONS: usize = 32;
 
 /// What keeps a stream from being taken for its backup.
 pub(crate) enum Lack {
@@ -58,12 +56,19 @@ async fn compare_all(
     let streams: BTreeMap<_, _> = (streams.iter().map(|one| (&one.name, one))).collect();
     let saved =
         (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
-    let comparisons = saved.filter_map(|(name, backup)| {
-        let pair = Pair::new(reader, name, backup, contents.get(name)?);
-        Some(pair.compare(streams.get(name).copied()))
-    });
-    let comparisons = futures_util::stream::iter(comparisons.collect::<Vec<_>>());
-    comparisons.buffered(MAX_CONCURRENT).collect().await
+    let mut comparisons = Pipeline::new(MAX_COMPARISONS);
+    for (name, backup) in saved {
+        if let Some(content) = contents.get(name) {
+            let stream = streams.get(name).copied();
+            let info = stream.and_then(|stream| stream.info.as_ref());
+            let pair = Pair::new(reader, name, backup, content);
+            comparisons.push(
+                info.map_or(0, StreamInfo::reading_bytes),
+                pair.compare(stream),
+            );
+        }
+    }
+    comparisons.collect().await
 }
 
 /// The streams that have the same omission.

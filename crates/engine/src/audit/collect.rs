@@ -2,23 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 
 use super::collect_upstreams;
 use super::facts::{Facts, StreamFacts};
 use super::replica_counts::Agreement;
-use super::settling::{MAX_UNSETTLED, ReplicaPoller, settle};
+use super::settling::{ReplicaPoller, settle};
 use super::stalls::note_stalls;
 use super::text::names;
 use crate::backup::{has_marker, withdrawn_subjects};
 use crate::jetstream::{
-    Connection, ConsumerInfo, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
+    Connection, ConsumerInfo, Load, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
 };
 use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX};
-
-/// The number of streams whose consumers are listed concurrently.
-const MAX_CONCURRENT: usize = 8;
 
 /// Collects the state of an account and, through the system account, of each server's replicas.
 ///
@@ -141,17 +137,18 @@ fn convert_listing(listing: StreamListing) -> Facts {
 }
 
 async fn collect_consumers(connection: &Connection, facts: &mut Facts) {
-    let streams = facts.streams.iter().enumerate();
-    let with_consumers = streams.filter_map(|(index, stream)| {
-        let info = stream.info.as_ref()?;
-        (info.state.consumer_count > 0).then(|| (index, stream.name.clone()))
-    });
-    let with_consumers: Vec<_> = with_consumers.collect();
-    let requests = with_consumers.into_iter().map(|(index, name)| async move {
-        let list = connection.list_consumers(&name).await;
-        (index, name, list)
-    });
-    let mut responses = futures_util::stream::iter(requests).buffer_unordered(MAX_CONCURRENT);
+    let mut responses = connection.pipeline(Load::Query);
+    for (index, stream) in facts.streams.iter().enumerate() {
+        if let Some(info) = &stream.info
+            && info.state.consumer_count > 0
+        {
+            let name = stream.name.clone();
+            responses.push(info.consumer_page_bytes(), async move {
+                let list = connection.list_consumers(&name).await;
+                (index, name, list)
+            });
+        }
+    }
     while let Some((index, name, list)) = responses.next().await {
         match list {
             Ok(mut list) => {
@@ -181,7 +178,7 @@ async fn refresh_overtaken(connection: &Connection, facts: &mut Facts) {
     let requests = overtaken
         .into_iter()
         .map(|(index, name)| async move { (index, connection.stream_info(&name).await) });
-    let mut responses = futures_util::stream::iter(requests).buffer_unordered(MAX_UNSETTLED);
+    let mut responses = connection.queries(requests);
     while let Some((index, response)) = responses.next().await {
         let stream = &mut facts.streams[index];
         match response {

@@ -3,17 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::StreamExt as _;
-
 use super::facts::{Facts, StreamFacts};
 
 use super::upstreams::{MirrorProgress, Upstream};
 use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, RequestError, StreamState, UpstreamInfo};
 use crate::links::{UNCOUNTED, count_own_surplus, describe_surplus};
-
-/// The most concurrent requests. Each may take a whole timeout if a region is lost.
-const MAX_CONCURRENT: usize = 32;
 
 /// Requests the state of all upstreams. Those that were deleted are left out: their copies are archives. Returns
 /// the upstream of each mirror, by the name of the mirror.
@@ -30,9 +25,7 @@ pub(super) async fn collect(
         let progress = compare(connection, stream, upstream).await;
         (index, upstream.clone(), progress)
     });
-    let requests: Vec<_> = requests.collect();
-    let responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
-    let responses: Vec<_> = responses.collect().await;
+    let responses = connection.queries(requests).collect().await;
     let mut mirrored = BTreeMap::new();
     for (index, info, progress) in responses {
         let progress = match progress {
@@ -68,9 +61,9 @@ pub(super) async fn count_surpluses(connection: &Connection, facts: &mut Facts) 
         let counted = count_own_surplus(connection, info).await;
         (info.name().to_owned(), counted)
     });
-    let counts = futures_util::stream::iter(Vec::from_iter(counts)).buffered(MAX_CONCURRENT);
+    let counts = connection.queries(counts);
     let mut uncounted = Vec::new();
-    for (name, counted) in counts.collect::<Vec<_>>().await {
+    for (name, counted) in counts.collect().await {
         let what = format!("whether {name} has all messages of its upstream");
         match counted {
             Ok(Some(0)) => {}

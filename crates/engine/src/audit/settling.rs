@@ -1,12 +1,11 @@
 //! Watches the streams of one account that have not settled. Its login can't take a survey, so it asks for single streams.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use futures_util::{FutureExt as _, StreamExt as _};
-use lifeboat_wait::pause_for;
+use tokio::time::timeout_at;
 
 use super::facts::{Facts, StreamFacts};
 use super::stalls::{Stalls, should_flow};
@@ -14,9 +13,6 @@ use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, DatedReport, RequestError, StreamInfo, StreamState};
 use crate::links::{Flow, Link, Position, Upstream, Verdict, find_stall};
 use crate::survey::{LASTING, Pace, Replica, Watched, watch};
-
-/// The number of unsettled streams whose state is requested concurrently.
-pub(super) const MAX_UNSETTLED: usize = 64;
 
 /// How audits repeat the requests whose results may only be temporary.
 pub(super) const PACE: Pace = Pace {
@@ -179,9 +175,9 @@ impl Watched for AccountWatch<'_> {
             }
 
             // Streams that do not respond must not delay the comparison of the others.
-            let responses = futures_util::stream::iter(requests).buffer_unordered(MAX_UNSETTLED);
-            let mut responses = pin!(responses.take_until(pause_for(PACE.patience)));
-            while let Some((index, response)) = responses.next().await {
+            let mut responses = connection.queries(requests);
+            let deadline = tokio::time::Instant::now() + PACE.patience;
+            while let Ok(Some((index, response))) = timeout_at(deadline, responses.next()).await {
                 let (Ok(info), stream) = (response, &mut self.streams[index]) else {
                     continue;
                 };

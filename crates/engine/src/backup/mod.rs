@@ -28,6 +28,7 @@ mod reservations;
 mod restore_job;
 mod restore_marker;
 mod sizes;
+mod slots;
 mod stream_backup;
 mod subject_guard;
 mod summary;

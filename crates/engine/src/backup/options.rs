@@ -109,7 +109,7 @@ type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Res
 pub struct AccountRestoreOptions {
     /// Which streams to restore.
     pub names: NameFilter,
-    /// Number of streams that are restored in parallel. Unless it is 1, two small streams count as one.
+    /// Number of streams that are restored in parallel. Unless it is 1, several small streams count as one.
     pub jobs: usize,
     /// Whether a single stream that cannot be restored prevents the whole restore.
     pub all_or_nothing: bool,

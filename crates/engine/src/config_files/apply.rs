@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_wait::{Probe, until};
 use parking_lot::Mutex;
@@ -9,10 +10,19 @@ use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::{Connection, Load, RequestError};
 
 /// How long requests are repeated while there is no leader. An election takes up to nine seconds, and can fail.
 const COMPLETED_WITHIN: Duration = Duration::from_secs(30);
+/// The fields by which streams, or the consumers of a queue, depend on each other.
+const SHARED_FIELDS: [&str; 6] = [
+    "subjects",
+    "max_bytes",
+    "num_replicas",
+    "sources",
+    "filter_subject",
+    "filter_subjects",
+];
 
 /// The result of applying a plan.
 #[derive(Debug, Default)]
@@ -39,39 +49,87 @@ pub async fn apply(
     plan: &Plan,
     on_done: &(dyn Fn(&Step) + Sync),
 ) -> Result<ApplySummary> {
-    let mut summary = ApplySummary::default();
-    let mut completed = Vec::new();
-    for (index, step) in plan.steps.iter().enumerate() {
-        let count = match step.action {
-            Action::Unchanged => {
-                summary.unchanged += 1;
-                continue;
-            }
-            Action::Create => &mut summary.created,
-            Action::Update { .. } => &mut summary.updated,
-        };
-        match apply_step(connection, step).await {
-            Ok(live) => {
-                *count += 1;
-                for text in step.deviations(&live) {
-                    let finding = Finding::new(topics::CONFIG_NOT_APPLIED, text);
-                    summary.findings.push(finding.of_stream(&step.stream));
+    let changes = plan
+        .steps
+        .iter()
+        .filter(|step| step.action != Action::Unchanged);
+    let changes: Vec<_> = changes.collect();
+    let mut summary = ApplySummary {
+        unchanged: plan.steps.len() - changes.len(),
+        ..ApplySummary::default()
+    };
+    let (mut completed, mut answered, mut failure) = (Vec::new(), 0, None);
+    let mut remaining = Vec::new();
+    for stage in changes.chunk_by(|step, next| are_independent(step, next)) {
+        let mut responses = connection.pipeline(Load::Change);
+        for step in stage {
+            responses.push(
+                0,
+                async move { (*step, apply_step(connection, step).await) },
+            );
+        }
+        while let Some((step, response)) = responses.next_in_order().await {
+            answered += 1;
+            match response {
+                Ok(live) => {
+                    summary.add_change(step, &live);
+                    on_done(step);
+                    completed.push(step.target());
                 }
-                on_done(step);
-                completed.push(step.target());
+                Err(error) if is_rejected_update(step, &error) => {
+                    summary.add_rejection(step, &error)
+                }
+                Err(_) if failure.is_some() => remaining.push(step.target()),
+                Err(error) => {
+                    responses.cancel_waiting();
+                    failure = Some((step, error));
+                }
             }
-            Err(error) if is_rejected_update(step, &error) => {
-                let text = format!(
-                    "{} differs, but the server rejected the update: {error}",
-                    step.target()
-                );
-                let finding = Finding::new(topics::UPDATE_REJECTED, text);
-                summary.findings.push(finding.of_stream(&step.stream));
-            }
-            Err(source) => return Err(partially_applied(plan, index, &completed, source)),
+        }
+        if let Some((step, error)) = failure {
+            remaining.extend(changes[answered..].iter().map(|step| step.target()));
+            return Err(partially_applied(step, error, &completed, &remaining));
         }
     }
     Ok(summary)
+}
+
+/// Whether two steps that follow each other can be sent together. A consumer needs its stream, and a copy its upstream. An update can
+/// free the subjects or the room that the next stream takes.
+fn are_independent(step: &Step, next: &Step) -> bool {
+    let is_plain = |step: &Step| match &step.action {
+        Action::Update { changes } => !changes
+            .iter()
+            .any(|change| SHARED_FIELDS.contains(&&*change.field)),
+        Action::Create | Action::Unchanged => {
+            let is_reserving = step.config.get("max_bytes").and_then(Value::as_i64) > Some(0);
+            step.consumer.is_some() || !(is_reserving || StreamConfig::of(&step.config).is_copy())
+        }
+    };
+    step.consumer.is_some() == next.consumer.is_some() && is_plain(step) && is_plain(next)
+}
+
+impl ApplySummary {
+    fn add_change(&mut self, step: &Step, live: &Map<String, Value>) {
+        match step.action {
+            Action::Create => self.created += 1,
+            Action::Update { .. } => self.updated += 1,
+            Action::Unchanged => self.unchanged += 1,
+        }
+        for text in step.deviations(live) {
+            let finding = Finding::new(topics::CONFIG_NOT_APPLIED, text);
+            self.findings.push(finding.of_stream(&step.stream));
+        }
+    }
+
+    fn add_rejection(&mut self, step: &Step, error: &RequestError) {
+        let text = format!(
+            "{} differs, but the server rejected the update: {error}",
+            step.target()
+        );
+        let finding = Finding::new(topics::UPDATE_REJECTED, text);
+        self.findings.push(finding.of_stream(&step.stream));
+    }
 }
 
 /// Applies one step. Returns the resulting configuration on the server.
@@ -139,21 +197,15 @@ fn is_rejected_update(step: &Step, error: &RequestError) -> bool {
 }
 
 fn partially_applied(
-    plan: &Plan,
-    index: usize,
-    completed: &[String],
+    step: &Step,
     source: RequestError,
+    completed: &[String],
+    remaining: &[String],
 ) -> ConfigFilesError {
-    let step = &plan.steps[index];
     let verb = match step.action {
         Action::Create => "creating",
         Action::Update { .. } | Action::Unchanged => "updating",
     };
-    let later = plan.steps[index + 1..].iter();
-    let remaining: Vec<String> = later
-        .filter(|step| step.action != Action::Unchanged)
-        .map(Step::target)
-        .collect();
     let list = |names: &[String]| match names {
         [] => String::from("none"),
         names => names.join(", "),
@@ -173,7 +225,7 @@ fn partially_applied(
         progress: format!(
             "{unknown}; completed: {}; remaining: {}",
             list(completed),
-            list(&remaining)
+            list(remaining)
         ),
     }
 }

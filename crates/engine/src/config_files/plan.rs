@@ -74,14 +74,8 @@ impl Plan {
             steps: Vec::new(),
             conflicts: Vec::new(),
         };
-        for name in saved.streams_in_order() {
-            planner.plan_stream(name, &saved.streams[name]).await?;
-        }
-        for ((stream, name), consumer) in &saved.consumers {
-            planner
-                .plan_consumer(stream, name, &consumer.config)
-                .await?;
-        }
+        planner.plan_streams(saved).await?;
+        planner.plan_consumers(saved).await?;
         planner.check_fields().await;
         if planner.conflicts.is_empty() {
             return Ok(Self {
@@ -101,39 +95,53 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    async fn plan_stream(&mut self, name: &str, saved: &Config) -> Result<()> {
-        let live = self.connection.stream_config(name).await;
-        let live = live.map_err(BackupError::request(format!("reading stream {name}")))?;
-        if live.is_none() && saved.get("sealed") == Some(&Value::Bool(true)) {
-            // Servers only seal existing streams, and reject new ones that are sealed (10109).
-            self.conflicts.push(format!(
-                "stream {name} is sealed and cannot be created from its configuration; restore it from a backup"
-            ));
+    async fn plan_streams(&mut self, saved: &SavedConfigs) -> Result<()> {
+        let (connection, names) = (self.connection, saved.streams_in_order());
+        let mut configs =
+            connection.queries(names.iter().map(|name| connection.stream_config(name)));
+        for name in &names {
+            let live = configs.next_in_order().await.transpose();
+            let live = live.map_err(BackupError::request(format!("reading stream {name}")))?;
+            let (live, config) = (live.flatten(), &saved.streams[*name]);
+            if live.is_none() && config.get("sealed") == Some(&Value::Bool(true)) {
+                // Servers only seal existing streams, and reject new ones that are sealed (10109).
+                self.conflicts.push(format!(
+                    "stream {name} is sealed and cannot be created from its configuration; restore it from a backup"
+                ));
+            }
+            self.add_step(name, None, config, live);
         }
-        self.add_step(name, None, saved, live);
         Ok(())
     }
 
-    async fn plan_consumer(&mut self, stream: &str, name: &str, saved: &Config) -> Result<()> {
-        let is_new_stream = self.steps.iter().any(|step| {
-            step.consumer.is_none() && step.stream == stream && step.action == Action::Create
-        });
-        let live = if is_new_stream {
-            None
-        } else {
-            let doing = format!("reading consumer {name} of stream {stream}");
-            match self.connection.consumer_config(stream, name).await {
-                Err(error) if error.is_stream_not_found() => {
-                    self.conflicts.push(format!(
-                        "the stream of consumer {name} is missing: {stream} exists neither on the server nor in the \
-                         directory"
-                    ));
-                    return Ok(());
+    async fn plan_consumers(&mut self, saved: &SavedConfigs) -> Result<()> {
+        let created = self
+            .steps
+            .iter()
+            .filter(|step| step.action == Action::Create);
+        let new_streams: HashSet<_> = created.map(|step| step.stream.clone()).collect();
+        let connection = self.connection;
+        let mut configs = connection.queries(saved.consumers.keys().map(|(stream, name)| {
+            let is_new = new_streams.contains(stream);
+            async move {
+                if is_new {
+                    return Ok(None);
                 }
-                config => config.map_err(BackupError::request(doing))?,
+                connection.consumer_config(stream, name).await
             }
-        };
-        self.add_step(stream, Some(name), saved, live);
+        }));
+        for ((stream, name), consumer) in &saved.consumers {
+            match configs.next_in_order().await.transpose() {
+                Ok(live) => self.add_step(stream, Some(name), &consumer.config, live.flatten()),
+                Err(error) if error.is_stream_not_found() => self.conflicts.push(format!(
+                    "the stream of consumer {name} is missing: {stream} exists neither on the server nor in the directory"
+                )),
+                Err(error) => {
+                    let doing = format!("reading consumer {name} of stream {stream}");
+                    return Err(BackupError::request(doing)(error).into());
+                }
+            }
+        }
         Ok(())
     }
 

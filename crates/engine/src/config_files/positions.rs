@@ -1,6 +1,7 @@
 //! Plans to create consumers at their saved positions, in streams that already have their messages: mirrors do not copy
 //! the consumers of their upstream.
 
+use futures_util::FutureExt as _;
 use std::time::Duration;
 
 use lifeboat_wait::{Probe, until};
@@ -12,7 +13,7 @@ use super::read::{Config, SavedConfigs};
 use super::witnesses::{Doubt, Evidence, Verdict, verify_position};
 use crate::backup::BackupError;
 use crate::copies::SOURCE_HEADER;
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::{Connection, Load, RequestError};
 use lifeboat_archive::internal::model::config::config_to_create;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, Kind, topics};
 use lifeboat_archive::internal::model::upstreams;
@@ -45,6 +46,7 @@ impl Plan {
     /// [`ConfigFilesError::Conflict`] if positions were not saved, or if none of the streams responds.
     pub async fn at_positions(connection: &Connection, saved: &SavedConfigs) -> Result<Self> {
         let (mut steps, mut findings, mut unsaved) = (Vec::new(), Findings::default(), Vec::new());
+        let mut decisions = connection.pipeline(Load::Query);
         for ((stream, name), consumer) in &saved.consumers {
             let target = format!("consumer {name} of stream {stream}");
             let Some(position) = consumer.position else {
@@ -53,7 +55,7 @@ impl Plan {
                 ));
                 continue;
             };
-            let deciding = async {
+            let deciding = async move {
                 let step =
                     plan_consumer(connection, stream, name, &consumer.config, position).await?;
                 decide(
@@ -64,7 +66,15 @@ impl Plan {
                 )
                 .await
             };
-            let reason = match deciding.await {
+            // Each reads one message at a time, of an unknown size.
+            let bytes = connection.max_payload() as u64 / 4;
+            decisions.push(
+                bytes,
+                deciding.map(move |decision| (stream, target, position, decision)),
+            );
+        }
+        while let Some((stream, target, position, decision)) = decisions.next_in_order().await {
+            let reason = match decision {
                 Ok(Decision::Proceed(step)) => {
                     steps.push(step);
                     continue;

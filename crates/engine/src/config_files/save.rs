@@ -14,7 +14,7 @@ use super::saved_positions::{Positions, write_positions};
 use super::witnesses::Evidence;
 use crate::backup::{BackupError, Progress};
 use crate::jetstream::{
-    AccountTotals, Connection, ConsumerInfo, ConsumerList, RequestError, StreamInfo,
+    AccountTotals, Connection, ConsumerInfo, ConsumerList, Load, RequestError, StreamInfo,
 };
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
@@ -88,19 +88,17 @@ pub async fn save(
         directory: target.to_owned(),
         ..SaveSummary::default()
     };
+    // The name becomes part of a path.
+    let (names, invalid): (Vec<_>, Vec<_>) =
+        names.into_iter().partition(|name| is_valid_name(name));
+    for name in invalid {
+        let text = format!("stream {name:?} is not saved: invalid name");
+        summary.add(topics::CONFIG_NOT_SAVED, name, text);
+    }
     let mut streams = Vec::new();
     let mut first_error = None;
-    for name in names {
-        // The name becomes part of a path.
-        if !is_valid_name(name) {
-            summary.add(
-                topics::CONFIG_NOT_SAVED,
-                name,
-                format!("stream {name:?} is not saved: invalid name"),
-            );
-            continue;
-        }
-        match read_stream(connection, name).await {
+    for (name, read) in names.iter().zip(read_streams(connection, &names).await) {
+        match read {
             Ok(stream) => streams.push(stream),
             Err(error) => {
                 summary.add(
@@ -138,9 +136,21 @@ async fn read_account(connection: &Connection) -> Result<(AccountTotals, Vec<Str
     Ok(connection.account_overview().await.map_err(failed)?)
 }
 
-async fn read_stream(connection: &Connection, name: &str) -> Result<StreamRecord, RequestError> {
-    let info = connection.stream_info(name).await?;
-    Ok((info, connection.list_consumers(name).await?))
+async fn read_streams(
+    connection: &Connection,
+    names: &[&String],
+) -> Vec<Result<StreamRecord, RequestError>> {
+    let infos = connection.queries(names.iter().map(|name| connection.stream_info(name)));
+    let mut records = connection.pipeline(Load::Query);
+    for info in infos.collect().await {
+        let bytes = info.as_ref().map_or(0, StreamInfo::consumer_page_bytes);
+        records.push(bytes, async move {
+            let info = info?;
+            let consumers = connection.list_consumers(info.name()).await?;
+            Ok((info, consumers))
+        });
+    }
+    records.collect().await
 }
 
 /// Returns why a consumer is excluded, or `None` if it is saved.
@@ -248,14 +258,21 @@ impl SaveSummary {
         streams: &[StreamRecord],
         positions: &mut Positions,
     ) {
+        let mut reads = connection.pipeline(Load::Query);
         for (info, _) in streams {
-            let name = info.name();
-            let Some(stream) = positions.get_mut(name) else {
-                continue;
-            };
-            let sequences = stream.consumers.values().copied().collect();
-            match Evidence::fetch(connection, info, sequences).await {
-                Ok(evidence) => stream.evidence = evidence,
+            if let Some(stream) = positions.get(info.name()) {
+                let sequences = stream.consumers.values().copied().collect();
+                reads.push(info.reading_bytes(), async move {
+                    (
+                        info.name(),
+                        Evidence::fetch(connection, info, sequences).await,
+                    )
+                });
+            }
+        }
+        for (name, evidence) in reads.collect().await {
+            match evidence {
+                Ok(evidence) => positions.entry(name.to_owned()).or_default().evidence = evidence,
                 Err(error) => {
                     let text = format!(
                         "`config apply` will not be able to verify the positions of stream {name}: {error}"

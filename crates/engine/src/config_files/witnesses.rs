@@ -5,13 +5,13 @@
 //! read messages can apply positions only to a stream that still has the saved end, and is neither a mirror nor has
 //! sources.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::copies::SOURCE_HEADER;
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_archive::internal::StreamState;
 use lifeboat_archive::internal::model::{Identity, Life, StoredMessage, parse_time_ns};
 use lifeboat_archive::internal::offline::sha256;
@@ -90,11 +90,25 @@ impl Evidence {
         }
         let (connection, stream) = (connection.guarded(info).await, info.name());
         evidence.end = stamp(&connection.ask_leader(stream, &json!({}), 0).await?, "last");
-        for position in positions {
-            match connection.next_message(stream, position).await {
-                Err(error) if error.remedy_of_barred_read().is_some() => break,
-                message => evidence.messages.extend(message?.as_ref().map(Witness::of)),
-            }
+        let lookups = positions
+            .into_iter()
+            .map(|position| (">", Lookup::From(position)));
+        let (lookups, mut found): (Vec<_>, _) = (lookups.collect(), BTreeMap::new());
+        let mut read_ahead = ReadAhead::new(&connection);
+        read_ahead.expect_total(info.state.bytes);
+        let _link = connection
+            .reserve_link(read_ahead.expected_bytes(lookups.len() as u64))
+            .await;
+        let reading = connection.look_up(stream, &lookups, &mut read_ahead, |index, message| {
+            found.extend(
+                message
+                    .as_ref()
+                    .map(|message| (index, Witness::of(message))),
+            );
+        });
+        match reading.await {
+            Err(error) if error.remedy_of_barred_read().is_none() => return Err(error),
+            Ok(()) | Err(_) => evidence.messages = found.into_values().collect(),
         }
         Ok(evidence)
     }

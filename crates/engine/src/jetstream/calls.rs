@@ -44,6 +44,11 @@ impl Connection {
         self.role() == Role::Continuous
     }
 
+    /// Returns the shortest time that an API call has taken, or zero before the first one.
+    pub(crate) fn round_trip(&self) -> Duration {
+        self.transfers().round_trip()
+    }
+
     /// Makes an API call and decodes the response.
     pub(super) async fn call<T: DeserializeOwned>(&self, call: &str, body: &Value) -> Result<T> {
         self.call_within(call, body, self.request_timeout()).await
@@ -70,6 +75,9 @@ impl Connection {
         debug!(subject, bytes = body.len(), "request");
         let began = Instant::now();
         let response = self.request(&subject, None, body, within).await;
+        if response.is_ok() {
+            self.transfers().record_round_trip(began.elapsed());
+        }
         let bytes = response.as_ref().map_or(0, Bytes::len);
         let (response, elapsed) = (response.and_then(|r| decode(&subject, &r)), began.elapsed());
         match &response {

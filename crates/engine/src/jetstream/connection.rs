@@ -12,7 +12,6 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use semver::Version;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tracing::debug;
 
@@ -22,6 +21,7 @@ use super::error::{RequestError, Result};
 use super::settings::ConnectSettings;
 use super::tls_first::wait_tls_first;
 use super::transfers::Transfers;
+use super::turn_queue::TurnQueue;
 use super::violations::Violations;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,8 +54,7 @@ pub struct Connection {
     retry_within: Duration,
     violations: Violations,
     pub(super) transfers: Transfers,
-    /// Locked by the restore that may add and delete streams.
-    turns: Arc<Mutex<()>>,
+    turns: Arc<TurnQueue>,
     cache: Arc<Cache>,
     pub(super) options: Arc<ConnectOptions>,
     pub(super) settings: Arc<ConnectSettings>,
@@ -295,7 +294,7 @@ impl Connection {
         &self.transfers
     }
 
-    pub(super) fn turns(&self) -> &Arc<Mutex<()>> {
+    pub(super) fn turns(&self) -> &Arc<TurnQueue> {
         &self.turns
     }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use futures_util::StreamExt as _;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -11,9 +10,6 @@ use super::connection::Connection;
 use super::error::Result;
 use super::pages::Pages;
 use super::stream::StreamInfo;
-
-/// The number of concurrent requests for streams that are missing in the list. Each may take a whole timeout.
-const MAX_CONCURRENT: usize = 32;
 
 /// How long streams may take to elect a leader, beyond the four seconds that the server waits for them in the list. An
 /// election takes up to nine seconds, and can fail.
@@ -80,11 +76,9 @@ impl Connection {
                 listing.infos.push(info);
             }
         }
-        for name in self.stream_names().await? {
-            if !listing.infos.iter().any(|info| info.name() == name) {
-                missing.insert(name);
-            }
-        }
+        let listed: BTreeSet<_> = listing.infos.iter().map(StreamInfo::name).collect();
+        let names = self.stream_names().await?.into_iter();
+        missing.extend(names.filter(|name| !listed.contains(name.as_str())));
         listing.infos.retain(|info| is_selected(info.name()));
         missing.retain(|name| is_selected(name));
         self.request_missing(missing, &offline, &mut listing).await;
@@ -114,7 +108,7 @@ impl Connection {
             let info = self.read_until(&call, &json!({}), within, deadline).await;
             (name, info)
         });
-        let mut responses = futures_util::stream::iter(requests).buffer_unordered(MAX_CONCURRENT);
+        let mut responses = self.queries(requests);
         while let Some((name, info)) = responses.next().await {
             match info {
                 Ok(info) => listing.infos.push(info),

@@ -6,8 +6,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use futures_util::stream::FuturesOrdered;
-use futures_util::{Stream, StreamExt as _};
+use futures_util::Stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -15,14 +14,12 @@ use time::format_description::well_known::Rfc3339;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::pipeline::{Load, Pipeline};
 use super::transfers::{MIN_IN_FLIGHT, Reservation};
 use lifeboat_archive::internal::model::StoredMessage;
 
-/// The most requests in flight to a near server, and to a distant one. Servers queue 10,000 for all clients.
-const MAX_REQUESTS: usize = 64;
-const MAX_DISTANT_REQUESTS: usize = 512;
-/// The time that a server needs for a request (measured).
-const REQUEST_TIME: Duration = Duration::from_micros(40);
+/// The number of responses for which a read reserves the link.
+const RESERVED_RESPONSES: u64 = 64;
 /// The bytes of all responses if each has a message of the maximum size, which then still fit into the server's buffer.
 const MAX_RESPONSE_BYTES: usize = 48 << 20;
 
@@ -31,8 +28,6 @@ pub(crate) struct ReadAhead<'a> {
     connection: &'a Connection,
     responses: usize,
     largest: usize,
-    /// The shortest time of a request.
-    round_trip: Option<Duration>,
     /// The size of all messages that will be read, if it is known.
     total: Option<u64>,
 }
@@ -43,7 +38,6 @@ impl<'a> ReadAhead<'a> {
             connection,
             responses: 0,
             largest: 1,
-            round_trip: None,
             total: None,
         }
     }
@@ -53,12 +47,19 @@ impl<'a> ReadAhead<'a> {
         self.total = Some(bytes);
     }
 
-    pub(super) fn record_round_trip(&mut self, time: Duration) {
-        self.round_trip = Some(self.round_trip.map_or(time, |least| least.min(time)));
+    /// Returns a pipeline for the reads. Their sizes are unknown, so [`Self::has_room`] bounds it instead.
+    pub(super) fn pipeline<'r, T: Send + 'r>(&self) -> Pipeline<'r, T> {
+        self.connection.pipeline(Load::Message)
     }
 
-    pub(super) fn record(&mut self, message: &StoredMessage) {
-        let bytes = encoded_size(message.headers.len() + message.payload.len());
+    pub(super) fn responses(&self) -> usize {
+        self.responses
+    }
+
+    /// Counts a response, also if it says that there is no message.
+    pub(super) fn record(&mut self, message: Option<&StoredMessage>) {
+        let content = message.map_or(0, |message| message.headers.len() + message.payload.len());
+        let bytes = encoded_size(content);
         self.connection.transfers().record(bytes);
         self.largest = self.largest.max(bytes);
         self.responses += 1;
@@ -71,7 +72,7 @@ impl<'a> ReadAhead<'a> {
             _ => self.largest,
         };
         // A small read must not reserve the whole link, because its stream can fall silent.
-        let requests = messages.min(MAX_REQUESTS as u64);
+        let requests = messages.min(RESERVED_RESPONSES);
         let all = self.total.map_or(u64::MAX, |all| {
             all.saturating_mul(2)
                 .max(requests * encoded_size(self.largest) as u64)
@@ -79,23 +80,28 @@ impl<'a> ReadAhead<'a> {
         all.min(requests * each as u64)
     }
 
-    pub(super) fn requests(&self) -> usize {
-        let usual = usize::try_from(MIN_IN_FLIGHT).unwrap_or(usize::MAX) / self.largest;
+    /// Whether another read may begin beside those in flight.
+    pub(super) fn has_room(&self, in_flight: usize) -> bool {
+        let window = usize::try_from(MIN_IN_FLIGHT).unwrap_or(usize::MAX);
         let total = self.total.and_then(|all| usize::try_from(all).ok());
-        let worst = match total.is_some_and(|all| encoded_size(all) <= MAX_RESPONSE_BYTES) {
+        let total = total.map_or(usize::MAX, encoded_size);
+        let worst = match total <= MAX_RESPONSE_BYTES {
             true => usize::MAX,
             false => MAX_RESPONSE_BYTES / encoded_size(self.connection.max_payload()),
         };
-        let under_way = self.round_trip.unwrap_or_default().as_micros() / REQUEST_TIME.as_micros();
-        let useful = usize::try_from(under_way).unwrap_or(usize::MAX);
-        let requests = usual.min(worst).min(self.responses + 2);
-        requests.clamp(1, useful.clamp(MAX_REQUESTS, MAX_DISTANT_REQUESTS))
+        // Large messages would flood a slow link, so the window begins small unless all of them fit into it.
+        let proven = match total <= window {
+            true => usize::MAX,
+            false => self.responses + 2,
+        };
+        let requests = (window / self.largest).min(worst).min(proven);
+        in_flight < requests.clamp(1, self.connection.window(Load::Message))
     }
 }
 
 /// Returns the approximate size of the response with a message, which is encoded in Base64.
 fn encoded_size(bytes: usize) -> usize {
-    bytes / 3 * 4 + 256
+    (bytes / 3).saturating_mul(4).saturating_add(256)
 }
 
 #[derive(Deserialize)]
@@ -123,21 +129,22 @@ pub fn read_messages(
 ) -> impl Stream<Item = Result<StoredMessage>> {
     let call = format!("STREAM.MSG.GET.{stream}");
     let mut sequences = sequences.into_iter().fuse();
-    let (mut reads, mut read_ahead) = (FuturesOrdered::new(), ReadAhead::new(connection));
+    let mut read_ahead = ReadAhead::new(connection);
+    let mut reads = read_ahead.pipeline();
     futures_util::stream::poll_fn(move |context| {
-        while reads.len() < read_ahead.requests()
+        while read_ahead.has_room(reads.len())
             && let Some(sequence) = sequences.next()
         {
             let call = call.clone();
-            reads.push_back(async move {
+            reads.push(0, async move {
                 let response: Response =
                     connection.read(&call, &json!({ "seq": sequence })).await?;
                 decode_message(&call, response.message)
             });
         }
-        let next = reads.poll_next_unpin(context);
-        if let Poll::Ready(Some(Ok(message))) = &next {
-            read_ahead.record(message);
+        let next = reads.poll_in_order(context);
+        if let Poll::Ready(Some(result)) = &next {
+            read_ahead.record(result.as_ref().ok());
         }
         next
     })

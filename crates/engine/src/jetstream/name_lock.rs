@@ -15,14 +15,14 @@ use futures_util::StreamExt as _;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
-use super::liveness::Liveness;
+use super::responder::Liveness;
 
 /// How long a client waits for its own announcement. It never arrives if the user may not publish it.
 const ECHO_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A lock on a name. It is released shortly after it is dropped.
 #[derive(Debug)]
-pub struct NameLock(Option<Liveness>);
+pub struct NameLock(pub(super) Option<Liveness>);
 
 impl NameLock {
     /// Whether other clients notice the lock.

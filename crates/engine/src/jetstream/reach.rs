@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use futures_util::StreamExt as _;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -25,8 +24,6 @@ use super::size_bounds::ListSize;
 use super::stream::StreamInfo;
 use lifeboat_archive::internal::model::is_short_lived;
 
-/// The number of streams or consumers that are asked at the same time. Servers queue 10,000 requests.
-const MAX_CONCURRENT: usize = 128;
 /// How long a meta leader that did not respond is not asked again.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
@@ -194,8 +191,7 @@ impl Connection {
                 (self.call_within(&call, &json!({}), within).await, name)
             }
         });
-        let requests: Vec<_> = requests.collect();
-        let mut responses = futures_util::stream::iter(requests).buffer_unordered(MAX_CONCURRENT);
+        let mut responses = self.queries(requests);
         while let Some((response, name)) = responses.next().await {
             match response {
                 Ok(report) => found.add(report),
@@ -291,10 +287,9 @@ impl Connection {
                 (response, name, own)
             }
         });
-        let requests: Vec<_> = requests.collect();
-        let mut responses = futures_util::stream::iter(requests).buffered(MAX_CONCURRENT);
+        let responses = self.queries(requests);
         let (mut list, mut gone) = (ConsumerList::default(), Vec::new());
-        while let Some((response, name, own)) = responses.next().await {
+        for (response, name, own) in responses.collect().await {
             match response {
                 Ok(info) => list.infos.push(info),
                 Err(error) if error.is_consumer_not_found() => {}

@@ -3,7 +3,7 @@
 //! Several chunks are in flight at the same time, because one at a time would be limited by the round trip. The
 //! server aborts without a message when it receives no chunk for five seconds. The response to a chunk is empty,
 //! or an error that ends the restore. An empty chunk marks the end. Its response contains the stream info, and
-//! arrives when the server has loaded the stream.
+//! arrives when the server has loaded the stream. It follows the last chunk at once, so a small stream takes two round trips.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,13 +21,14 @@ use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::response::decode;
 use super::stream::StreamInfo;
+use super::transfers::MIN_IN_FLIGHT;
 
 /// The chunk size and concurrency of a restore.
 #[derive(Debug, Clone, Copy)]
 pub struct RestoreTuning {
     /// The maximum number of bytes per chunk.
     pub chunk_bytes: usize,
-    /// The maximum number of chunks in flight.
+    /// The maximum number of chunks in flight to a near server. A fast link to a distant one gets up to four times as many.
     pub in_flight: usize,
 }
 
@@ -150,15 +151,22 @@ impl RestoreTransfer {
     }
 
     async fn send_chunk(&mut self, chunk: Bytes) -> Result<()> {
-        while self.in_flight.len() >= self.tuning.in_flight.max(1) {
+        while self.in_flight.len() >= self.max_in_flight() {
             self.receive_response().await?;
         }
-        let is_first = self.sent == 0;
+        // A standalone server has subscribed before its response.
+        let may_be_unheard = self.sent == 0 && !self.connection.is_standalone();
         self.publish(chunk.clone()).await?;
-        if is_first {
+        if may_be_unheard {
             self.confirm_first_chunk(chunk).await?;
         }
         Ok(())
+    }
+
+    fn max_in_flight(&self) -> usize {
+        let window = self.connection.transfers().upload_window();
+        let chunks = (self.tuning.in_flight as u64).saturating_mul(window) / MIN_IN_FLIGHT;
+        usize::try_from(chunks).unwrap_or(usize::MAX).max(1)
     }
 
     /// Marks the end of the archive and waits until the server has loaded the stream.
@@ -173,9 +181,6 @@ impl RestoreTransfer {
     }
 
     async fn wait_until_loaded(&mut self) -> Result<StreamInfo> {
-        while !self.in_flight.is_empty() {
-            self.receive_response().await?;
-        }
         self.publish(Bytes::new()).await?;
         debug!(
             subject = self.subject,
@@ -183,7 +188,7 @@ impl RestoreTransfer {
             "restore sent"
         );
         self.is_loading = true;
-        let response = self.next_response(LOAD_TIMEOUT).await;
+        let response = self.wait_for_end().await;
         self.is_loading = false;
         let loaded = decode::<StreamInfo>(&self.subject, &response?.payload);
         match &loaded {
@@ -191,6 +196,21 @@ impl RestoreTransfer {
             Err(error) => debug!(%error, "restore failed"),
         }
         loaded
+    }
+
+    /// Returns the response to the end of the archive, unless a chunk has failed.
+    async fn wait_for_end(&mut self) -> Result<Message> {
+        loop {
+            let within = match self.in_flight.len() {
+                0 | 1 => LOAD_TIMEOUT,
+                _ => CHUNK_TIMEOUT,
+            };
+            let response = self.next_response(within).await?;
+            if chunk_number(&response) == Some(self.sent) {
+                return Ok(response);
+            }
+            self.accept(&response)?;
+        }
     }
 
     /// Aborts the restore immediately rather than after the server's timeout of five seconds, by sending a chunk
@@ -203,7 +223,7 @@ impl RestoreTransfer {
         debug!(subject = self.subject, "aborting the restore");
         if self.is_loading {
             // The server has all chunks and cannot be stopped. The caller can delete the stream afterwards.
-            let _response = self.next_response(LOAD_TIMEOUT).await;
+            let _response = self.wait_for_end().await;
             return Ok(());
         }
         let (subject, within) = (&self.subject, ABORT_TIMEOUT / 10);
@@ -249,14 +269,18 @@ impl RestoreTransfer {
             .map_err(RequestError::disconnected(&self.subject))
     }
 
-    /// Waits for the response to any chunk in flight, and adapts the chunk size.
+    /// Waits for the response to any chunk in flight.
     async fn receive_response(&mut self) -> Result<()> {
         let response = self.next_response(CHUNK_TIMEOUT).await?;
+        self.accept(&response)
+    }
+
+    /// Takes the response to a chunk, and adapts the chunk size.
+    fn accept(&mut self, response: &Message) -> Result<()> {
         if !response.payload.is_empty() {
             decode::<Value>(&self.subject, &response.payload)?;
         }
-        if let Some((_, number)) = response.subject.rsplit_once('.')
-            && let Ok(number) = number.parse()
+        if let Some(number) = chunk_number(response)
             && let Some(bytes) = self.in_flight.remove(&number)
         {
             self.connection.transfers().record(bytes);
@@ -301,4 +325,8 @@ impl RestoreTransfer {
         }
         RequestError::RestoreAborted(subject)
     }
+}
+
+fn chunk_number(response: &Message) -> Option<u64> {
+    response.subject.rsplit_once('.')?.1.parse().ok()
 }

@@ -9,7 +9,9 @@ use serde_json::json;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
+use super::pipeline::{Load, Pipeline};
 use super::publish::{Acknowledgement, OutgoingMessage};
+use super::raw::RawClient;
 use super::response::decode;
 use super::stream::StreamInfo;
 use lifeboat_archive::internal::model::continuity::StreamKind;
@@ -25,6 +27,62 @@ pub(crate) enum Route {
     Shared {
         local_stream: String,
     },
+}
+
+/// Publishes with header blocks, whose lines async-nats would trim, reorder or reject. It never reconnects, so no message follows
+/// one that was lost with the connection.
+pub(crate) struct ExactPublisher<'a> {
+    connection: &'a Connection,
+    route: Route,
+    /// There is none for WebSockets.
+    client: Result<RawClient>,
+}
+
+impl ExactPublisher<'_> {
+    /// Returns a pipeline whose messages the server gets in order. async-nats reconnects, so it sends one at a time.
+    pub(crate) fn pipeline<'p, T: Send + 'p>(&self) -> Pipeline<'p, T> {
+        match self.client {
+            Ok(_) => self.connection.pipeline(Load::Message),
+            Err(_) => Pipeline::new(1),
+        }
+    }
+
+    /// Like [`Connection::publish`]. It queues the message before its first wait.
+    pub(crate) async fn publish(
+        &self,
+        subject: &str,
+        headers: &[u8],
+        payload: Bytes,
+    ) -> Result<Acknowledgement> {
+        let subject = match self.route {
+            Route::Prefixed => self.connection.api_subject(subject),
+            Route::Direct | Route::Shared { .. } => subject.to_owned(),
+        };
+        let within = self.connection.request_timeout();
+        let client = match &self.client {
+            Ok(client) => client,
+            Err(error) => {
+                let message = OutgoingMessage {
+                    headers: parse_plain_headers(headers).ok_or_else(|| error.clone())?,
+                    subject,
+                    payload,
+                };
+                return Box::pin(self.connection.publish(&message, within)).await;
+            }
+        };
+
+        let transfers = self.connection.transfers();
+        let mut responses = client.publish(&subject, headers, &payload, 1);
+        let response = transfers.wait_response(within, responses.recv()).await;
+        let response = response.ok_or_else(|| RequestError::timed_out(&subject, within))?;
+        let response = response
+            .ok_or_else(|| RequestError::disconnected(&subject)("the connection was lost"))??;
+        transfers.record(headers.len() + payload.len());
+        if response.headers.starts_with(b"NATS/1.0 503") {
+            return Err(RequestError::NoResponders(subject));
+        }
+        decode(&subject, &response.payload)
+    }
 }
 
 impl Connection {
@@ -66,41 +124,12 @@ impl Connection {
         Ok(Route::Direct)
     }
 
-    /// Like [`Self::publish`], with a header block. async-nats would trim, reorder or reject its lines.
-    pub(crate) async fn publish_exactly(
-        &self,
-        route: &Route,
-        subject: &str,
-        headers: &[u8],
-        payload: Bytes,
-    ) -> Result<Acknowledgement> {
-        let subject = match route {
-            Route::Prefixed => self.api_subject(subject),
-            Route::Direct | Route::Shared { .. } => subject.to_owned(),
-        };
-        let within = self.request_timeout();
-        let client = match self.raw_client().await {
-            Ok(client) => client,
-            // It has no WebSockets.
-            Err(error) => {
-                let message = OutgoingMessage {
-                    headers: parse_plain_headers(headers).ok_or(error)?,
-                    subject,
-                    payload,
-                };
-                return self.publish(&message, within).await;
-            }
-        };
-
-        let mut responses = client.publish(&subject, headers, &payload, 1);
-        let response = tokio::time::timeout(within, responses.recv()).await;
-        let response = response.map_err(|_| RequestError::timed_out(&subject, within))?;
-        let response = response
-            .ok_or_else(|| RequestError::disconnected(&subject)("the connection was lost"))??;
-        if response.headers.starts_with(b"NATS/1.0 503") {
-            return Err(RequestError::NoResponders(subject));
+    pub(crate) async fn exact_publisher(&self, route: Route) -> ExactPublisher<'_> {
+        ExactPublisher {
+            connection: self,
+            route,
+            client: self.raw_client().await,
         }
-        decode(&subject, &response.payload)
     }
 
     /// # Errors

@@ -24,8 +24,6 @@ use super::transfers::Reservation;
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default chunk size: large enough for few round trips, small enough for the limits of all servers.
 const CHUNK_BYTES: usize = 512 << 10;
-/// The default window: the number of bytes that may be in flight without an acknowledgement.
-const WINDOW_BYTES: usize = 4 << 20;
 /// The window of servers that do not support `window_size`.
 const FIXED_WINDOW_BYTES: usize = 8 << 20;
 /// The bytes of an archive in addition to its messages, and those of a message of unknown size.
@@ -45,7 +43,7 @@ pub struct SnapshotOptions {
     pub no_consumers: bool,
     /// Bytes per chunk. The default is 512 KiB, or half of the server's maximum payload if that is less.
     pub chunk_bytes: Option<usize>,
-    /// Bytes in flight. The default is 4 MiB, or the server's window if it cannot be set.
+    /// Bytes in flight. The default suits the link. Servers before 2.12.5 have a fixed window.
     pub window_bytes: Option<usize>,
 }
 
@@ -57,12 +55,27 @@ impl SnapshotOptions {
         self.chunk_bytes.unwrap_or(CHUNK_BYTES).min(limit).max(1)
     }
 
+    fn window(&self, connection: &Connection) -> usize {
+        let suitable = || usize::try_from(connection.transfers().snapshot_window());
+        self.window_bytes
+            .unwrap_or_else(|| suitable().unwrap_or(FIXED_WINDOW_BYTES))
+    }
+
+    /// Settles the window, so that a snapshot gets the one that was reserved for it.
+    #[must_use]
+    pub(crate) fn for_link(&self, connection: &Connection) -> Self {
+        Self {
+            window_bytes: Some(self.window(connection)),
+            ..*self
+        }
+    }
+
     /// Halves the chunk size and the window, for a retry on a slow link.
     #[must_use]
     pub(crate) fn with_smaller_chunks(&self, connection: &Connection) -> Self {
         const MIN_CHUNK_BYTES: usize = 16 << 10;
         let chunk = (self.chunk(connection) / 2).max(MIN_CHUNK_BYTES);
-        let window = self.window_bytes.unwrap_or(WINDOW_BYTES) / 2;
+        let window = self.window(connection) / 2;
         Self {
             chunk_bytes: Some(chunk),
             window_bytes: Some(window.max(4 * chunk)),
@@ -98,9 +111,7 @@ impl Connection {
         options: SnapshotOptions,
     ) -> Reservation {
         let window = match info.reported_version() {
-            Some(version) if version >= WINDOW_SINCE => {
-                options.window_bytes.unwrap_or(WINDOW_BYTES)
-            }
+            Some(version) if version >= WINDOW_SINCE => options.window(self),
             Some(_) | None => FIXED_WINDOW_BYTES,
         };
         // Blocks can still contain the messages that were removed.
@@ -131,7 +142,7 @@ impl Connection {
             "deliver_subject": inbox,
             "no_consumers": options.no_consumers,
             "chunk_size": options.chunk(self),
-            "window_size": options.window_bytes.unwrap_or(WINDOW_BYTES),
+            "window_size": options.window(self),
         });
         let connect_count = self.connect_count();
         let mut response = self.call::<Response>(&call, &body).await;

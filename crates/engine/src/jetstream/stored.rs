@@ -4,11 +4,7 @@
 //! of the server's memory and exceeds its buffer for a client (measured). Long lists are therefore never requested.
 
 use std::collections::HashSet;
-use std::ops::RangeInclusive;
-use std::time::Instant;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -18,7 +14,6 @@ use super::messages::ReadAhead;
 use super::size_bounds::digits;
 use super::stream::{StreamInfo, StreamState};
 use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::StoredMessage;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
 pub(super) const MAX_LISTED: u64 = 100_000;
@@ -137,7 +132,7 @@ impl Connection {
         let fits_link = self.max_deleted(stream, state.last_seq);
         if state.num_deleted > MAX_LISTED.min(fits_link) {
             let (mut read_ahead, mut found) = (ReadAhead::new(self), 0);
-            let probing = self.probe(stream, candidates.clone(), ">", &mut read_ahead, |_| {
+            let probing = self.probe(stream, candidates.clone(), &[">"], &mut read_ahead, |_| {
                 found += 1;
                 found < enough
             });
@@ -241,62 +236,6 @@ impl Connection {
             .ask_leader::<Response>(stream, &body, reached)
             .await?
             .state)
-    }
-
-    /// Reads the candidates that are stored and match a subject filter, in any order, while `on_message` returns `true`. It
-    /// asks for the next message after the start of each range of candidates, so one response rules out a whole gap.
-    pub(crate) async fn probe(
-        &self,
-        stream: &str,
-        candidates: Sequences,
-        filter: &str,
-        read_ahead: &mut ReadAhead<'_>,
-        mut on_message: impl FnMut(&StoredMessage) -> bool,
-    ) -> Result<Sequences> {
-        let (mut open, mut stored) = (candidates.clone(), Sequences::default());
-        let mut ranges = Vec::<RangeInclusive<u64>>::new();
-        let mut probes = FuturesUnordered::new();
-        ranges.extend(open.min().zip(open.max()).map(|(first, last)| first..=last));
-        loop {
-            while probes.len() < read_ahead.requests()
-                && let Some(range) = ranges.pop()
-            {
-                let next_open = open.select(open.rank(range.start() - 1));
-                let Some(first) = next_open.filter(|first| range.contains(first)) else {
-                    continue;
-                };
-                let mut last = *range.end();
-                if ranges.is_empty() && probes.len() + 1 < read_ahead.requests() && first < last {
-                    // Ranges are searched in parallel.
-                    let middle = first + (last - first) / 2;
-                    ranges.push(middle + 1..=last);
-                    last = middle;
-                }
-                let body = json!({ "seq": first, "next_by_subj": filter });
-                probes.push(async move {
-                    let (began, found) = (Instant::now(), self.read_message(stream, &body).await);
-                    (first, last, found, began.elapsed())
-                });
-            }
-            let Some((first, last, found, round_trip)) = probes.next().await else {
-                break;
-            };
-            let Some(message) = found? else {
-                open.remove_range(first..);
-                continue;
-            };
-            read_ahead.record(&message);
-            read_ahead.record_round_trip(round_trip);
-            open.remove_range(first..=message.sequence);
-            let is_new = candidates.contains(message.sequence) && stored.insert(message.sequence);
-            if is_new && !on_message(&message) {
-                break;
-            }
-            if message.sequence < last {
-                ranges.push(message.sequence + 1..=last);
-            }
-        }
-        Ok(stored)
     }
 }
 

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -206,23 +204,26 @@ impl Connection {
         read_ahead: &mut ReadAhead<'_>,
         mut on_message: impl FnMut(usize, Option<StoredMessage>),
     ) -> Result<()> {
-        let (mut next, mut reads) = (0, FuturesUnordered::new());
+        let (mut next, mut reads) = (0, read_ahead.pipeline());
         loop {
-            while reads.len() < read_ahead.requests()
+            while read_ahead.has_room(reads.len())
                 && let Some(&(subject, lookup)) = lookups.get(next)
             {
                 let body = match lookup {
                     Lookup::Last => json!({ "last_by_subj": subject }),
                     Lookup::From(sequence) => json!({ "seq": sequence, "next_by_subj": subject }),
                 };
-                reads.push(async move { (next, self.read_message(stream, &body).await) });
+                reads.push(
+                    0,
+                    async move { (next, self.read_message(stream, &body).await) },
+                );
                 next += 1;
             }
             let Some((index, found)) = reads.next().await else {
                 return Ok(());
             };
             let found = found?;
-            found.iter().for_each(|message| read_ahead.record(message));
+            read_ahead.record(found.as_ref());
             on_message(index, found);
         }
     }

@@ -12,10 +12,18 @@ use lifeboat_wait::pause_for;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
+/// The most requests that a pipeline has in flight. Servers queue 10,000 for all clients.
+pub(super) const MAX_REQUESTS: usize = 512;
 /// The bytes that may be in flight on any link. They take 3.4 seconds at 10 Mbit/s.
 pub(super) const MIN_IN_FLIGHT: u64 = 4 << 20;
 /// The bytes that may be in flight on a fast link: half of the server's buffer.
 const MAX_IN_FLIGHT: u64 = 32 << 20;
+/// The window of a snapshot on a distant link whose speed is not known yet: the default of the servers.
+const UNMEASURED_WINDOW: u64 = 8 << 20;
+/// The largest window of one transfer. It can all end up in memory.
+const MAX_WINDOW: u64 = 16 << 20;
+/// A speed that the snapshots of a server do not reach, in bytes per microsecond.
+const FULL_SPEED: u128 = 512;
 /// The time in which the speed of the link is measured.
 const PERIOD: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -35,7 +43,9 @@ struct State {
     moved: u64,
     /// When the current period began, and `moved` at that time.
     period: Option<(Instant, u64)>,
-    moved_in_last_period: u64,
+    moved_in_last_period: Option<u64>,
+    /// The shortest time of an API call.
+    round_trip: Option<Duration>,
 }
 
 /// The right to have a number of bytes in flight, until this is dropped.
@@ -56,8 +66,23 @@ impl Drop for Reservation {
 impl State {
     fn limit(&self) -> u64 {
         let in_this_period = self.moved - self.period.map_or(0, |(_, moved)| moved);
-        let measured = self.moved_in_last_period.max(in_this_period);
+        let measured = self.moved_in_last_period.unwrap_or(0).max(in_this_period);
         measured.clamp(MIN_IN_FLIGHT, MAX_IN_FLIGHT)
+    }
+
+    /// Returns the bytes that a transfer at full speed has in flight, up to what the link is trusted with.
+    fn window(&self, trusted: u64) -> u64 {
+        let under_way = self.round_trip.unwrap_or_default().as_micros() * FULL_SPEED;
+        let under_way = u64::try_from(under_way).unwrap_or(u64::MAX);
+        under_way.min(trusted).clamp(MIN_IN_FLIGHT, MAX_WINDOW)
+    }
+
+    /// The window of a snapshot can't grow later, so it can't wait for a measurement.
+    fn snapshot_window(&self) -> u64 {
+        match self.moved_in_last_period {
+            Some(_) => self.window(self.limit()),
+            None => self.window(self.limit().max(UNMEASURED_WINDOW)),
+        }
     }
 
     /// Reserves bytes if they fit. A transfer that exceeds the limit runs alone.
@@ -72,7 +97,7 @@ impl State {
     fn record(&mut self, bytes: u64, now: Instant) {
         let (began, moved) = *self.period.get_or_insert((now, self.moved));
         if now - began >= PERIOD {
-            self.moved_in_last_period = self.moved - moved;
+            self.moved_in_last_period = Some(self.moved - moved);
             self.period = Some((now, self.moved));
         }
         self.moved += bytes;
@@ -83,6 +108,26 @@ impl Transfers {
     /// Counts bytes that have arrived at the other end.
     pub(super) fn record(&self, bytes: usize) {
         self.state.lock().record(bytes as u64, Instant::now());
+    }
+
+    pub(super) fn record_round_trip(&self, time: Duration) {
+        let least = &mut self.state.lock().round_trip;
+        *least = Some(least.map_or(time, |least| least.min(time)));
+    }
+
+    /// Returns zero before the first response.
+    pub(super) fn round_trip(&self) -> Duration {
+        self.state.lock().round_trip.unwrap_or_default()
+    }
+
+    /// Returns the bytes that an upload may have in flight now.
+    pub(super) fn upload_window(&self) -> u64 {
+        let state = self.state.lock();
+        state.window(state.limit())
+    }
+
+    pub(super) fn snapshot_window(&self) -> u64 {
+        self.state.lock().snapshot_window()
     }
 
     /// Waits until this many more bytes may be in flight. Each running transfer has its own timeouts.
@@ -149,5 +194,19 @@ mod tests {
         state.record(MIB, start + PERIOD);
         state.record(MIB, start + 2 * PERIOD);
         assert_eq!(state.limit(), MIN_IN_FLIGHT);
+    }
+
+    #[test]
+    fn snapshot_window_grows_with_the_distance_unless_the_link_is_slow() {
+        let (mut state, start) = (State::default(), Instant::now());
+        state.round_trip = Some(Duration::from_millis(1));
+        assert_eq!(state.snapshot_window(), MIN_IN_FLIGHT);
+        state.round_trip = Some(Duration::from_millis(100));
+        assert_eq!(state.snapshot_window(), UNMEASURED_WINDOW);
+        state.record(100 * MIB, start);
+        assert_eq!(state.snapshot_window(), MAX_WINDOW);
+        state.record(MIB, start + PERIOD);
+        state.record(MIB, start + 2 * PERIOD);
+        assert_eq!(state.snapshot_window(), MIN_IN_FLIGHT);
     }
 }

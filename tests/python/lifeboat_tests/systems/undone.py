@@ -12,6 +12,7 @@ from nats.js.api import ObjectMeta, ObjectMetaOptions
 from nats.js.kv import KeyValue
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
+from lifeboat_tests.systems.link import add_distant_context
 from lifeboat_tests.systems.newer import KEEP, VERSIONS
 from lifeboat_tests.systems.plain import Plain, until
 
@@ -146,7 +147,10 @@ async def interrupted_object_leaves_no_chunks(path: Path) -> None:
         whole = await count_messages()
         await store.delete("video")
 
-        process = await servers.spawn(f"lifeboat {restore}")
+        # On loopback, the upload could end before the signal.
+        await add_distant_context(servers, round_trip=0.5)
+        distant = "lifeboat restore objects b video --context distant"
+        process = await servers.spawn(distant)
         while await count_messages() == 1:
             assert process.returncode is None
         process.terminate()

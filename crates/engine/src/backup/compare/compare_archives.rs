@@ -1,6 +1,7 @@
 //! Compares a snapshot, while it arrives, with the archive of a backup, message by message. Neither is held in
 //! memory.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::{self, Receiver};
 
 use crate::backup::blocking::ChunkReader;
@@ -24,6 +25,8 @@ pub(super) struct Differences {
     pub(crate) missing: Sequences,
     /// The first message with other content.
     pub(super) first_mismatch: Option<u64>,
+    /// The subjects of the sampled messages that the snapshot has, by sequence.
+    pub(super) samples: BTreeMap<u64, String>,
 }
 
 /// The comparison of a snapshot with an archive.
@@ -35,11 +38,13 @@ pub(super) struct ArchiveComparison {
     failure: Option<ArchiveError>,
     missing: Vec<u64>,
     first_mismatch: Option<u64>,
+    sampled: Sequences,
+    samples: BTreeMap<u64, String>,
 }
 
 impl ArchiveComparison {
     /// Starts to read the `live` messages of the archive in a separate thread.
-    pub(crate) fn start(archive: &Archive, live: Sequences) -> Self {
+    pub(crate) fn start(archive: &Archive, live: Sequences, sampled: Sequences) -> Self {
         let (send, expected) = mpsc::sync_channel(BATCHES_AHEAD);
         let (archive, wanted) = (archive.clone(), live.clone());
         std::thread::spawn(move || {
@@ -62,6 +67,8 @@ impl ArchiveComparison {
             failure: None,
             missing: Vec::new(),
             first_mismatch: None,
+            sampled,
+            samples: BTreeMap::new(),
         }
     }
 
@@ -83,8 +90,11 @@ impl ArchiveComparison {
         found.defects.check()?;
         let mut missing: Sequences = self.missing.into_iter().collect();
         missing |= removed_messages(&self.live, &found);
+        self.samples
+            .retain(|sequence, _| !missing.contains(*sequence));
         Ok(Differences {
             missing,
+            samples: self.samples,
             first_mismatch: self.first_mismatch,
         })
     }
@@ -117,6 +127,10 @@ impl ArchiveComparison {
             if sequence == message.sequence {
                 if digest != message_digest(message) {
                     self.first_mismatch.get_or_insert(sequence);
+                }
+                if self.sampled.contains(sequence) {
+                    let subject = message.subject_text().into_owned();
+                    self.samples.insert(sequence, subject);
                 }
                 self.advance();
                 return;

@@ -36,7 +36,7 @@ const MAX_SNAPSHOTS: u32 = 5;
 const MAX_SNAPSHOTS_REPLICATED: u32 = 15;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Number of chunks that wait for the comparison.
-const CHUNKS_AHEAD: usize = 64;
+const CHUNKS_AHEAD: usize = 8;
 
 /// The result of a comparison without a mismatch.
 #[derive(Debug, Clone, Default)]
@@ -93,7 +93,7 @@ impl RestoreJob<'_> {
             silent = String::from("all replicas that its configuration asks for");
         }
         if !silent.is_empty() {
-            self.compare_leader().await?;
+            self.compare_leader(&info).await?;
             let reason = format!(
                 "only its leader was compared, because there is no response from {silent}; run `lifeboat triage`"
             );
@@ -122,7 +122,7 @@ impl RestoreJob<'_> {
             } else {
                 self.elect_one_of(&remaining, &next).await?
             };
-            let missing = match self.compare_leader().await {
+            let missing = match self.compare_leader(&info).await {
                 Ok(missing) => missing,
                 Err(error @ BackupError::ContentMismatch { .. }) => return Err(error),
                 Err(error) if snapshots == max_snapshots => return Err(error),
@@ -255,8 +255,8 @@ impl RestoreJob<'_> {
         })
     }
 
-    /// Compares a snapshot of the leader with the backup.
-    async fn compare_leader(&self) -> Result<MissingMessages> {
+    /// Compares a snapshot of the leader with the backup. `info` is from after the restore.
+    async fn compare_leader(&self, info: &StreamInfo) -> Result<MissingMessages> {
         let stream = &self.plan.stream;
         let failed = |error| BackupError::comparison_incomplete(stream, &error);
         self.progress.phase("comparing", Some(self.plan.bytes));
@@ -264,12 +264,13 @@ impl RestoreJob<'_> {
             no_consumers: true,
             ..SnapshotOptions::default()
         };
-        let info = self.connection.stream_info(stream).await.map_err(failed)?;
-        let link = self.connection.reserve_snapshot(&info, options).await;
+        let options = options.for_link(self.connection);
+        let link = self.connection.reserve_snapshot(info, options).await;
         let snapshot = self.connection.snapshot(stream, options).await;
         let mut snapshot = snapshot.map_err(failed)?;
         let (send, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let (archive, live) = (self.backup.archive.clone(), self.backup.scan.live.clone());
+        let sampled = self.sample_sequences();
         let decoded = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&decoded);
         let comparing = lifeboat_wait::spawn_blocking(move || {
@@ -277,7 +278,8 @@ impl RestoreJob<'_> {
                 counter.fetch_add(bytes, Ordering::Relaxed);
                 Ok(())
             });
-            ArchiveComparison::start(&archive, live).run(ChunkReader::new(chunks), on_decoded)
+            ArchiveComparison::start(&archive, live, sampled)
+                .run(ChunkReader::new(chunks), on_decoded)
         });
         let received = async {
             while let Some(chunk) = snapshot.next_chunk().await? {
@@ -300,9 +302,8 @@ impl RestoreJob<'_> {
                 difference: self.describe_mismatch(sequence).await,
             });
         }
-        let has_all = differences.missing.is_empty();
         let missing = MissingMessages::explain(self, differences.missing).await?;
-        if let Some(note) = self.compare_subjects(has_all).await? {
+        if let Some(note) = self.compare_subjects(info, differences.samples).await? {
             self.unchecked.get_or_init(|| note);
         }
         Ok(missing)

@@ -3,12 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::StreamExt as _;
-
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, read_messages};
+use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::StoredMessage;
 
@@ -27,25 +25,6 @@ fn is_literal(subject: &str) -> bool {
         .all(|token| !["", "*", ">"].contains(&token))
 }
 
-/// Returns the subjects of some messages, each with the highest of its sequences.
-async fn read_subjects(
-    connection: &Connection,
-    stream: &str,
-    sequences: Sequences,
-) -> Result<BTreeMap<String, u64>, RequestError> {
-    let mut messages = std::pin::pin!(read_messages(connection, stream, sequences));
-    let mut newest = BTreeMap::new();
-    while let Some(found) = messages.next().await {
-        match found {
-            Ok(message) => drop(newest.insert(message.subject, message.sequence)),
-            // The comparison explains the messages that the server has removed.
-            Err(error) if error.is_message_not_found() => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(newest)
-}
-
 /// What the reads by subject have found.
 enum SubjectIndex {
     Correct,
@@ -61,13 +40,31 @@ enum SubjectIndex {
 }
 
 impl RestoreJob<'_> {
-    /// Checks that the leader finds the subjects of evenly spread messages. Returns a note if they can't be read.
-    /// `has_all` says that it has every message of the archive.
-    pub(super) async fn compare_subjects(&self, has_all: bool) -> Result<Option<String>> {
+    /// Returns evenly spread messages of the backup, whose subjects are read.
+    pub(super) fn sample_sequences(&self) -> Sequences {
+        let live = &self.backup.scan.live;
+        let reads = (MAX_BYTES / self.average_bytes().max(1))
+            .clamp(MIN_READS, MAX_READS)
+            .min(live.len());
+        (0..reads)
+            .filter_map(|read| live.select(read * live.len() / reads))
+            .collect()
+    }
+
+    fn average_bytes(&self) -> u64 {
+        self.plan.bytes / self.backup.scan.live.len().max(1)
+    }
+
+    /// Checks that the leader finds the subjects of the `samples`, which it stores at these sequences. Returns a note if they can't be read.
+    pub(super) async fn compare_subjects(
+        &self,
+        info: &StreamInfo,
+        samples: BTreeMap<u64, String>,
+    ) -> Result<Option<String>> {
         let stream = &self.plan.stream;
         let failed = |error| BackupError::comparison_incomplete(stream, &error);
-        let connection = &self.guarded().await?;
-        match self.check_index(connection, has_all).await {
+        let connection = &self.guarded_as(info).await?;
+        match self.check_index(connection, info, samples).await {
             Ok(SubjectIndex::Correct) => Ok(None),
             Ok(SubjectIndex::Outdated { subject }) => Ok(Some(format!(
                 "the server has removed the last message of {subject}, and a read of that subject misses the earlier ones; restart or upgrade nats-server"
@@ -86,13 +83,13 @@ impl RestoreJob<'_> {
         }
     }
 
-    /// Like [`read_subjects`], without requests and only for the wanted subjects. It reads the whole archive.
+    /// Returns the wanted subjects, each with the highest of its sequences. It reads the whole archive.
     async fn archived_subjects(
         &self,
-        sequences: Sequences,
         is_wanted: impl Fn(&str) -> bool + Send + 'static,
     ) -> Option<BTreeMap<String, u64>> {
         let (archive, mut newest) = (self.backup.archive.clone(), BTreeMap::new());
+        let sequences = self.backup.scan.live.clone();
         let reading = run_blocking(move || {
             let read = archive.messages(Some(&sequences), &mut |message| {
                 let subject = message.subject_text();
@@ -109,25 +106,16 @@ impl RestoreJob<'_> {
     async fn check_index(
         &self,
         connection: &Connection,
-        has_all: bool,
+        info: &StreamInfo,
+        samples: BTreeMap<u64, String>,
     ) -> Result<SubjectIndex, RequestError> {
-        let (stream, live) = (&self.plan.stream, &self.backup.scan.live);
-        let average = self.plan.bytes / live.len().max(1);
-        let reads = (MAX_BYTES / average.max(1))
-            .clamp(MIN_READS, MAX_READS)
-            .min(live.len());
-        let sequences: Sequences = (0..reads)
-            .filter_map(|read| live.select(read * live.len() / reads))
-            .collect();
-        let _link = connection.reserve_link(reads * average).await;
-        let newest = match has_all && self.plan.bytes <= MAX_BYTES {
-            true => self.archived_subjects(sequences.clone(), |_| true).await,
-            false => None,
-        };
-        let mut newest = match newest {
-            Some(newest) => newest,
-            None => read_subjects(connection, stream, sequences).await?,
-        };
+        let stream = &self.plan.stream;
+        let bytes = samples.len() as u64 * self.average_bytes();
+        let _link = connection.reserve_link(bytes).await;
+        let mut newest = BTreeMap::new();
+        for (sequence, subject) in samples {
+            newest.insert(subject, sequence);
+        }
         newest.retain(|subject, _| is_literal(subject));
         let stored: Vec<_> = newest.into_iter().collect();
         let lookups = stored
@@ -140,13 +128,10 @@ impl RestoreJob<'_> {
                     .then_some(&stored[index]),
             );
         };
+        let mut read_ahead = ReadAhead::new(connection);
+        read_ahead.expect_total(info.state.bytes);
         connection
-            .look_up(
-                stream,
-                &lookups,
-                &mut ReadAhead::new(connection),
-                on_message,
-            )
+            .look_up(stream, &lookups, &mut read_ahead, on_message)
             .await?;
         let mut hidden = BTreeMap::new();
         for (subject, sequence) in doubtful {
@@ -169,9 +154,7 @@ impl RestoreJob<'_> {
             return Ok(index);
         }
         let wanted = hidden.clone();
-        let archived = self.archived_subjects(self.backup.scan.live.clone(), move |subject| {
-            wanted.contains_key(subject)
-        });
+        let archived = self.archived_subjects(move |subject| wanted.contains_key(subject));
         hidden.extend(archived.await.unwrap_or_default());
         for (subject, sequence) in hidden {
             if connection

@@ -4,7 +4,6 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use futures_util::future::try_join_all;
 use lifeboat_wait::{Probe, until};
 
 use crate::backup::error::{BackupError, Result};
@@ -17,20 +16,18 @@ use lifeboat_archive::internal::{Consumer, Sequences};
 const CREATE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long consumers may take to report their position. Clusters report zeros right after a restore.
 const POSITION_TIMEOUT: Duration = Duration::from_secs(10);
-/// Number of consumers that are verified in parallel.
-const PARALLEL: usize = 16;
 
 impl RestoreJob<'_> {
     /// Waits for every durable consumer. Returns the consumers that lost their position, in sentences.
     pub(crate) async fn verify_consumers(&self, restored_at: Instant) -> Result<Vec<String>> {
-        let expected: Vec<&Consumer> = self.plan.durable_consumers().collect();
+        let expected = self.plan.durable_consumers();
+        let checks = expected.map(|consumer| self.verify_consumer(consumer, restored_at));
+        let mut checks = self.connection.queries(checks);
         let mut misplaced = Vec::new();
-        for consumers in expected.chunks(PARALLEL) {
-            let checks = consumers
-                .iter()
-                .map(|expected| self.verify_consumer(expected, restored_at));
-            misplaced.extend(try_join_all(checks).await?.into_iter().flatten());
+        while let Some(checked) = checks.next().await {
+            misplaced.extend(checked?);
         }
+        misplaced.sort();
         Ok(misplaced)
     }
 

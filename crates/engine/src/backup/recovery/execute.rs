@@ -18,9 +18,9 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore::restore_stream::restore_as_planned;
-use crate::backup::restore::slots::Slots;
 use crate::backup::restore_job::{Stop, run_until};
 use crate::backup::save::backup_stream::take_snapshot;
+use crate::backup::slots::Slots;
 use crate::backup::subject_guard::detach_sources;
 use crate::backup::summary::RestoreSummary;
 use crate::backup::undo::refusal;
@@ -84,7 +84,10 @@ impl RecoveryPlan {
         stop: BoxFuture<'a, ()>,
     ) -> BoxFuture<'a, Result<BTreeMap<String, Result<RestoreSummary>>>> {
         Box::pin(async move {
-            let (stop, slots) = (stop.shared(), Slots::new(PARALLEL_RESTORES));
+            let repairs = self.groups.iter().flatten();
+            let round_trip = repairs.map(|repair| repair.connection.round_trip()).max();
+            let slots = Slots::new(PARALLEL_RESTORES, round_trip.unwrap_or_default());
+            let stop = stop.shared();
             let is_fresh = self.made_at.elapsed() < PLAN_LIFETIME;
             for repair in self.groups.iter().flatten() {
                 run_until(&stop, repair.detach()).await?;

@@ -9,12 +9,16 @@
 mod counters;
 mod entry;
 mod events;
+mod names;
 mod objects;
 mod options;
+mod order;
 mod plan;
 mod publication;
 mod publish;
 mod saved;
+mod scope;
+mod sender;
 mod situation;
 mod stored;
 mod summary;
@@ -26,7 +30,8 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
 use self::publication::Choice;
-use self::publish::Publisher;
+use self::publish::publish;
+use self::sender::{Sender, find_route};
 use self::situation::Situation;
 use super::Progress;
 use super::error::{BackupError, Result};
@@ -82,7 +87,7 @@ pub fn republish<'a>(
             ));
         }
 
-        let publisher = Publisher::prepare(connection, &situation).await?;
+        let route = find_route(connection, &situation).await?;
         if options.is_dry_run {
             return Ok(choice.summary);
         }
@@ -92,7 +97,8 @@ pub fn republish<'a>(
         )
         .await?;
         progress.phase("sending", None);
-        publisher.publish(&backup, choice, stop).await
+        let sender = Sender::open(connection, &situation, route).await;
+        publish(&sender, &backup, &choice, stop).await
     })
 }
 

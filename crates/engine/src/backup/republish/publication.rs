@@ -103,6 +103,15 @@ impl Publication {
         matches!(self.role, Role::Chunk | Role::Object { .. })
     }
 
+    pub(super) fn replaced_chunks(&self) -> Option<&str> {
+        match &self.role {
+            Role::Object {
+                replaced_chunks, ..
+            } => replaced_chunks.as_deref(),
+            Role::Addition | Role::Value | Role::Chunk => None,
+        }
+    }
+
     /// A condition is a header, whose longest form counts here.
     pub(super) fn envelope(&self, is_conditional: bool) -> Envelope {
         let mut headers = self.headers.clone();

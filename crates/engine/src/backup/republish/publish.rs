@@ -1,265 +1,315 @@
-//! Publishes the planned messages, one after the other.
+//! Publishes the planned messages, with many in flight.
+//!
+//! The server gets them in order, through one connection. So after a lost connection, a kill or a full stream, it has a prefix of them,
+//! and the next run continues there. The window does not move past a message without an acknowledgement.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
+use std::iter::Peekable;
+use std::slice;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use serde_json::Value;
+use lifeboat_wait::Task;
 use tokio::sync::mpsc;
 
 use super::entry::Place;
+use super::order::{Job, Order};
 use super::publication::{Choice, Publication, Role};
-use super::situation::Situation;
+use super::sender::{Outcome, Sender};
 use super::summary::RepublishSummary;
 use crate::backup::blocking::join;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::Stop;
 use crate::backup::stream_backup::StreamBackup;
-use crate::backup::undo::refusal;
-use crate::jetstream::{Acknowledgement, Connection, RequestError, Route};
+use crate::jetstream::{Pipeline, RequestError};
+use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::{Sequences, VisitStop};
+use lifeboat_archive::internal::{ArchiveError, Sequences, VisitStop};
 
 /// The number of messages that are read in advance.
 const MESSAGES_AHEAD: usize = 16;
-/// JetStream's error numbers for a subject whose last message is not the expected one.
-const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];
-/// The status of a rejection that concerns one message, unlike that of a full stream or account.
-const BAD_REQUEST: u16 = 400;
-/// How often a condition is tried while consumers remove the last message of its subject.
-const MAX_ATTEMPTS: usize = 5;
 
-pub(super) struct Publisher<'a> {
-    connection: &'a Connection,
-    stream: &'a str,
-    route: Route,
-    /// The last sequence of each subject that the plan or this publisher has seen.
-    last_sequences: HashMap<String, u64>,
-    /// The subjects of published chunks that no object names yet.
-    unnamed_chunks: BTreeSet<String>,
+/// Reads the payloads of the publications from the backup, in another thread.
+struct Payloads {
+    receiver: mpsc::Receiver<SavedPayload>,
+    last: SavedPayload,
+    reading: Task<Result<(), ArchiveError>>,
 }
 
-enum Outcome {
-    Stored,
-    Overtaken,
-    Duplicate,
-    Rejected,
+#[derive(Default)]
+struct SavedPayload {
+    sequence: u64,
+    bytes: Bytes,
 }
 
-impl<'a> Publisher<'a> {
-    /// # Errors
-    /// If another stream would get the messages too.
-    pub(super) async fn prepare(
-        connection: &'a Connection,
-        situation: &'a Situation<'_>,
-    ) -> Result<Self> {
-        let stream = situation.info.name();
-        let route = connection.route_to(&situation.info).await;
-        let route = route.map_err(BackupError::request(format!(
-            "finding the way to stream {stream}"
-        )))?;
-        if let Route::Shared { local_stream } = &route {
-            return Err(refusal(
-                stream,
-                format_args!(
-                    "the local stream {local_stream} listens on its subjects too, and would store the messages; connect to a server of its own domain and account"
-                ),
-            ));
+struct Response<'a> {
+    publication: &'a Publication,
+    outcome: Result<Outcome, RequestError>,
+    /// Whether the chunks of the object that it has replaced could not be purged.
+    has_orphans: bool,
+}
+
+/// Why no further message is sent.
+enum Halt<'a> {
+    Interrupted,
+    /// The backup can't be read any more.
+    Unreadable,
+    Failed {
+        subject: &'a str,
+        error: RequestError,
+        /// The number of later messages that were in flight, and that the server has stored.
+        overtaking: u64,
+    },
+}
+
+struct Run<'a> {
+    sender: &'a Sender<'a>,
+    unsent: Peekable<slice::Iter<'a, Publication>>,
+    order: Order<'a>,
+    pipeline: Pipeline<'a, Response<'a>>,
+    /// The subjects of the chunks that no object names.
+    unnamed_chunks: BTreeSet<&'a str>,
+    summary: RepublishSummary,
+    halt: Option<Halt<'a>>,
+}
+
+pub(super) async fn publish<'a>(
+    sender: &'a Sender<'a>,
+    backup: &StreamBackup,
+    choice: &'a Choice,
+    stop: &Stop<'_>,
+) -> Result<RepublishSummary> {
+    let sizes = choice.publications.iter().map(bytes_of);
+    let _link = sender.connection.reserve_link(sizes.sum()).await;
+    let mut payloads = Payloads::start(backup, &choice.publications);
+    let mut run = Run {
+        sender,
+        unsent: choice.publications.iter().peekable(),
+        order: Order::default(),
+        pipeline: sender.publisher.pipeline(),
+        unnamed_chunks: BTreeSet::new(),
+        summary: RepublishSummary {
+            published: 0,
+            ..choice.summary.clone()
+        },
+        halt: None,
+    };
+    // A request that is still under way could store a chunk after the purge, so all responses are awaited.
+    loop {
+        if run.unsent.peek().is_some() && stop.clone().now_or_never().is_some() {
+            run.halt(Halt::Interrupted);
         }
-        let live = situation.live.iter();
-        Ok(Self {
-            connection,
-            stream,
-            route,
-            last_sequences: live
-                .map(|entry| (entry.subject.clone(), entry.sequence))
-                .collect(),
-            unnamed_chunks: BTreeSet::new(),
-        })
+        run.fill(&mut payloads).await;
+        match run.pipeline.next_in_order().await {
+            Some(response) => run.record(response),
+            None => break,
+        }
+    }
+    run.purge_unnamed_chunks().await;
+
+    match run.halt {
+        None | Some(Halt::Unreadable) => {
+            join(payloads.reading).await??;
+            Ok(run.summary)
+        }
+        Some(Halt::Interrupted) => Err(BackupError::Interrupted),
+        Some(Halt::Failed {
+            subject,
+            error,
+            overtaking,
+        }) => {
+            let doing = describe_failure(subject, run.summary.published, overtaking);
+            Err(BackupError::request(doing)(error))
+        }
+    }
+}
+
+fn bytes_of(publication: &Publication) -> u64 {
+    (publication.subject.len() + publication.payload_bytes) as u64
+}
+
+fn describe_failure(subject: &str, published: u64, overtaking: u64) -> String {
+    let order = match overtaking {
+        0 => String::new(),
+        _ => format!(
+            ", which include {} of that subject",
+            count(overtaking, "later one")
+        ),
+    };
+    format!(
+        "publishing to {subject}, after {published} other messages{order}; repeat the command to continue"
+    )
+}
+
+impl<'a> Run<'a> {
+    fn halt(&mut self, reason: Halt<'a>) {
+        self.pipeline.cancel_waiting();
+        self.halt.get_or_insert(reason);
     }
 
-    pub(super) async fn publish(
-        mut self,
-        backup: &StreamBackup,
-        choice: Choice,
-        stop: &Stop<'_>,
-    ) -> Result<RepublishSummary> {
-        let mut summary = choice.summary;
-        summary.published = 0;
-        let published = self
-            .publish_all(backup, &choice.publications, &mut summary, stop)
-            .await;
-        for subject in std::mem::take(&mut self.unnamed_chunks) {
-            self.purge(&subject, &mut summary).await;
+    /// Sends publications until the window is full.
+    async fn fill(&mut self, payloads: &mut Payloads) {
+        while self.halt.is_none()
+            && self.order.has_room()
+            && let Some(publication) = self
+                .unsent
+                .next_if(|next| self.pipeline.has_room(bytes_of(next)))
+        {
+            let Some(payload) = payloads.of(publication).await else {
+                return self.halt(Halt::Unreadable);
+            };
+            if publication.role == Role::Chunk {
+                self.unnamed_chunks.insert(&publication.subject);
+            }
+            if let Some(job) = self.order.add(Job {
+                publication,
+                payload,
+            }) {
+                self.send(job);
+            }
         }
-        published.map(|()| summary)
     }
 
-    async fn publish_all(
+    fn send(
         &mut self,
-        backup: &StreamBackup,
-        publications: &[Publication],
-        summary: &mut RepublishSummary,
-        stop: &Stop<'_>,
-    ) -> Result<()> {
+        Job {
+            publication,
+            payload,
+        }: Job<'a>,
+    ) {
+        let sender = self.sender;
+        self.pipeline.push(bytes_of(publication), async move {
+            let outcome = sender.send(publication, payload).await;
+            let mut has_orphans = false;
+            if let (Ok(Outcome::Stored), Some(replaced)) = (&outcome, publication.replaced_chunks())
+            {
+                let purging = sender.connection.purge_subject(sender.stream, replaced, 0);
+                has_orphans = Box::pin(purging).await.is_err();
+            }
+            Response {
+                publication,
+                outcome,
+                has_orphans,
+            }
+        });
+    }
+
+    fn record(&mut self, response: Response<'a>) {
+        self.record_chunks(&response);
+        let Response {
+            publication,
+            outcome,
+            ..
+        } = response;
+        match outcome {
+            Ok(outcome) => self.count(publication, outcome),
+            Err(error) => self.halt(Halt::Failed {
+                subject: &publication.subject,
+                error,
+                overtaking: 0,
+            }),
+        }
+        if self.halt.is_none() {
+            for job in self.order.finish(publication) {
+                self.send(job);
+            }
+        }
+    }
+
+    fn record_chunks(&mut self, response: &Response<'a>) {
+        let Role::Object { chunks, .. } = &response.publication.role else {
+            return;
+        };
+        // Without a response, the object can exist, so its chunks stay.
+        let may_exist = match &response.outcome {
+            Ok(outcome) => *outcome == Outcome::Stored,
+            Err(error) => !error.is_rejection(),
+        };
+        if may_exist {
+            self.unnamed_chunks.remove(chunks.as_str());
+        }
+        if response.has_orphans {
+            self.unnamed_chunks
+                .extend(response.publication.replaced_chunks());
+        }
+    }
+
+    fn count(&mut self, publication: &Publication, outcome: Outcome) {
+        let summary = &mut self.summary;
+        if outcome != Outcome::Stored {
+            summary.discount(publication);
+        }
+        match outcome {
+            Outcome::Stored => summary.published += 1,
+            Outcome::Overtaken => summary.overtaken += 1,
+            Outcome::Duplicate => summary.duplicates += 1,
+            Outcome::Rejected => summary.rejected += 1,
+        }
+        if let Some(Halt::Failed {
+            subject,
+            overtaking,
+            ..
+        }) = &mut self.halt
+            && outcome == Outcome::Stored
+            && publication.role == Role::Addition
+            && *subject == publication.subject
+        {
+            *overtaking += 1;
+        }
+    }
+
+    async fn purge_unnamed_chunks(&mut self) {
+        let Sender {
+            connection, stream, ..
+        } = *self.sender;
+        let purges = self.unnamed_chunks.iter().map(|chunks| async move {
+            let purged = connection.purge_subject(stream, chunks, 0).await;
+            let error = purged.err()?;
+            Some(format!(
+                "the chunks on {chunks} belong to no object, and could not be purged ({error})"
+            ))
+        });
+        let failures = connection.queries(purges).collect().await;
+        self.summary
+            .findings
+            .add_all(topics::ORPHANED_CHUNKS, failures.into_iter().flatten());
+    }
+}
+
+impl Payloads {
+    fn start(backup: &StreamBackup, publications: &[Publication]) -> Self {
         let origins = publications
             .iter()
             .filter_map(|publication| publication.origin);
         let saved = origins.filter(|(place, _)| *place == Place::Backup);
         let sequences: Sequences = saved.map(|(_, sequence)| sequence).collect();
         let archive = backup.archive.clone();
-        let (sender, mut payloads) = mpsc::channel(MESSAGES_AHEAD);
+        let (sender, receiver) = mpsc::channel(MESSAGES_AHEAD);
         let reading = lifeboat_wait::spawn_blocking(move || {
             archive.messages(Some(&sequences), &mut |message| {
-                let sent = sender
-                    .blocking_send((message.sequence, Bytes::copy_from_slice(message.payload)));
+                let sent = sender.blocking_send(SavedPayload {
+                    sequence: message.sequence,
+                    bytes: Bytes::copy_from_slice(message.payload),
+                });
                 sent.map_err(|_| VisitStop::EndedEarly)
             })
         });
-
-        let mut read = (0, Bytes::new());
-        for publication in publications {
-            // A request that is still under way could store a chunk after the purge.
-            if stop.clone().now_or_never().is_some() {
-                return Err(BackupError::Interrupted);
-            }
-            let failed = BackupError::request(format!(
-                "publishing to {}, after {} other messages; repeat the command to continue",
-                publication.subject, summary.published
-            ));
-            let payload = match publication.origin {
-                None => Ok(Some(Bytes::new())),
-                Some((Place::Stream, sequence)) => {
-                    let message = self.connection.message_at(self.stream, sequence).await;
-                    message.map(|message| Some(message?.payload))
-                }
-                Some((Place::Backup, sequence)) => {
-                    // Two objects can have the same chunk.
-                    if read.0 != sequence {
-                        let Some(next) = payloads.recv().await else {
-                            break;
-                        };
-                        read = next;
-                    }
-                    Ok(Some(read.1.clone()))
-                }
-            };
-            let outcome = match payload {
-                Ok(Some(payload)) => self.publish_message(publication, payload, summary).await,
-                Ok(None) => Ok(Outcome::Overtaken),
-                Err(error) => Err(error),
-            };
-            let outcome = outcome.map_err(failed)?;
-            if !matches!(outcome, Outcome::Stored) {
-                summary.discount(publication);
-            }
-            match outcome {
-                Outcome::Stored => summary.published += 1,
-                Outcome::Overtaken => summary.overtaken += 1,
-                Outcome::Duplicate => summary.duplicates += 1,
-                Outcome::Rejected => summary.rejected += 1,
-            }
+        Self {
+            receiver,
+            last: SavedPayload::default(),
+            reading,
         }
-        Ok(join(reading).await??)
     }
 
-    async fn publish_message(
-        &mut self,
-        publication: &Publication,
-        payload: Bytes,
-        summary: &mut RepublishSummary,
-    ) -> Result<Outcome, RequestError> {
-        let Role::Object {
-            id,
-            chunks,
-            replaced_chunks,
-        } = &publication.role
-        else {
-            if publication.role == Role::Chunk {
-                self.unnamed_chunks.insert(publication.subject.clone());
-            }
-            return self.send(publication, payload).await;
+    /// Returns `None` if the backup can't be read. A publication that is not from the backup gets an empty payload.
+    async fn of(&mut self, publication: &Publication) -> Option<Bytes> {
+        let Some((Place::Backup, sequence)) = publication.origin else {
+            return Some(Bytes::new());
         };
-
-        let mut meta: Value = serde_json::from_slice(&payload)
-            .map_err(RequestError::unreadable(&publication.subject))?;
-        meta["nuid"] = Value::from(id.as_str());
-        let outcome = self.send(publication, meta.to_string().into()).await;
-        // Without a response, the object can exist, so its chunks stay.
-        let is_absent = match &outcome {
-            Ok(outcome) => !matches!(outcome, Outcome::Stored),
-            Err(error) => error.is_rejection(),
-        };
-        if !is_absent {
-            self.unnamed_chunks.remove(chunks);
+        // Two objects can have the same chunk.
+        if self.last.sequence != sequence {
+            self.last = self.receiver.recv().await?;
         }
-        if let (Ok(Outcome::Stored), Some(replaced)) = (&outcome, replaced_chunks) {
-            self.purge(replaced, summary).await;
-        }
-        outcome
-    }
-
-    async fn send(
-        &mut self,
-        publication: &Publication,
-        payload: Bytes,
-    ) -> Result<Outcome, RequestError> {
-        let subject = &publication.subject;
-        let mut expected = self.last_sequences.get(subject).copied().unwrap_or(0);
-        for _ in 0..MAX_ATTEMPTS {
-            let mut headers = publication.headers.clone();
-            if publication.is_conditional {
-                headers = headers.expecting(expected);
-            }
-            let headers = headers.to_bytes();
-            let published =
-                (self.connection).publish_exactly(&self.route, subject, &headers, payload.clone());
-            match published.await {
-                Ok(acknowledgement) => return self.accept(subject, &acknowledgement),
-                Err(error)
-                    if error
-                        .err_code()
-                        .is_some_and(|code| WRONG_LAST_SEQUENCE.contains(&code)) => {}
-                Err(RequestError::Rejected {
-                    code: BAD_REQUEST, ..
-                }) if !publication.is_part_of_object() => {
-                    return Ok(Outcome::Rejected);
-                }
-                Err(error) => return Err(error),
-            }
-
-            // A subject that has only lost messages has more room than planned. But a key was then deleted or has expired.
-            let last = self.connection.last_message(self.stream, subject).await?;
-            let last = last.map_or(0, |last| last.sequence);
-            if last > expected || publication.role != Role::Addition {
-                break;
-            }
-            expected = last;
-        }
-        Ok(Outcome::Overtaken)
-    }
-
-    fn accept(
-        &mut self,
-        subject: &str,
-        acknowledgement: &Acknowledgement,
-    ) -> Result<Outcome, RequestError> {
-        self.connection
-            .check_receiver(self.stream, subject, acknowledgement)?;
-        if acknowledgement.duplicate {
-            return Ok(Outcome::Duplicate);
-        }
-        self.last_sequences
-            .insert(subject.to_owned(), acknowledgement.sequence);
-        Ok(Outcome::Stored)
-    }
-
-    async fn purge(&self, chunks: &str, summary: &mut RepublishSummary) {
-        if let Err(error) = self.connection.purge_subject(self.stream, chunks, 0).await {
-            let lack = format!(
-                "the chunks on {chunks} belong to no object, and could not be purged ({error})"
-            );
-            summary.findings.add(topics::ORPHANED_CHUNKS, lack);
-        }
+        Some(self.last.bytes.clone())
     }
 }

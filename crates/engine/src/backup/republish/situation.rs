@@ -1,23 +1,29 @@
 //! Reads everything that the plan depends on, so that its decisions need no server.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
 use super::entry::Entry;
+use super::names::Names;
 use super::options::RepublishOptions;
-use super::saved::{NamePattern, SavedEntries};
-use super::stored::{Reader, Scope};
+use super::saved::SavedEntries;
+use super::scope::Scope;
+use super::stored::Reader;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::{is_new_stream, model_of};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::internal::Expiry;
-use lifeboat_archive::internal::model::effects::{Meaning, StreamModel, exact_header};
+use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
 use lifeboat_archive::internal::model::{SubjectPattern, filter_patterns};
 
 pub(super) struct Situation<'a> {
     pub(super) options: &'a RepublishOptions,
-    pub(super) names: Vec<NamePattern>,
+    pub(super) names: Arc<Names>,
     pub(super) info: StreamInfo,
     pub(super) model: StreamModel,
     pub(super) saved_model: StreamModel,
@@ -53,24 +59,27 @@ impl<'a> Situation<'a> {
         let stream = options.stream.as_deref().unwrap_or(backup.stream());
         check_name(stream)?;
         let failed = || BackupError::request(format!("reading stream {stream}"));
-        let info = match connection.leader_info(stream).await {
+        let response: Value = match connection.ask_leader(stream, &json!({}), 0).await {
             Err(error) if error.is_stream_not_found() => {
                 return Err(BackupError::StreamNotFound {
                     stream: stream.to_owned(),
                     hint: String::from("; `lifeboat restore stream` creates it"),
                 });
             }
-            info => info.map_err(failed())?,
+            response => response.map_err(failed())?,
         };
+        let info = StreamInfo::deserialize(&response).map_err(RequestError::unreadable(stream));
+        let info = info.map_err(failed())?;
+        let subjects = response["state"]["num_subjects"].as_u64().unwrap_or(0);
         let config = info.config.as_object().cloned().unwrap_or_default();
         let model = model_of(stream, &config)?;
-        let names = match &options.undo {
-            Some(undo) => NamePattern::parse_all(undo, stream, model.meaning)?,
-            None => Vec::new(),
-        };
+        let names = Arc::new(match &options.undo {
+            Some(undo) => Names::parse(undo, stream, model.meaning)?,
+            None => Names::default(),
+        });
 
         let mut situation = Self {
-            saved: SavedEntries::read(backup, options, &names, model.meaning).await?,
+            saved: SavedEntries::read(backup, options, Arc::clone(&names), model.meaning).await?,
             saved_model: model_of(stream, backup.config().unwrap_or(&config))?,
             saved_end: backup.scan.last_sequence,
             is_renewed: is_new_stream(backup, info.created.as_deref()),
@@ -85,36 +94,38 @@ impl<'a> Situation<'a> {
             model,
             info,
         };
-        situation.read_stream(connection).await.map_err(failed())?;
+        situation
+            .read_stream(connection, subjects)
+            .await
+            .map_err(failed())?;
         Ok(situation)
     }
 
-    async fn read_stream(&mut self, connection: &Connection) -> Result<(), RequestError> {
+    async fn read_stream(
+        &mut self,
+        connection: &Connection,
+        subjects: u64,
+    ) -> Result<(), RequestError> {
         let stream = self.info.name();
         let reader = Reader {
             connection: &connection.guarded(&self.info).await,
             info: &self.info,
+            subjects,
             meaning: self.model.meaning,
         };
-        self.live = reader.read(&self.scope()).await?;
-
-        let saved_times: HashSet<_> = self
-            .saved
-            .selected
-            .iter()
-            .map(|entry| entry.id.time_ns)
-            .collect();
-        for entry in self
-            .live
-            .iter()
-            .filter(|entry| saved_times.contains(&entry.id.time_ns))
+        let scope = Scope::of(&self.saved.selected, &self.names, &self.model);
+        let has_all_objects = scope.has_all_objects();
+        self.live = reader.read(scope).await?;
+        // The chunks of a replaced object are purged, unless any other object has them too.
+        let has_chunks = |entry: &Entry| entry.chunk_subject().is_some();
+        if self.model.meaning == Meaning::Objects
+            && !has_all_objects
+            && self.live.iter().any(has_chunks)
         {
-            if let Some((subject, object)) = entry.chunk_subject().zip(entry.object.as_ref())
-                && connection.count_subject(stream, &subject).await? < object.chunks
-            {
-                self.broken_objects.insert(entry.sequence);
-            }
+            self.live = reader.read(Scope::of_all_objects(subjects / 2)).await?;
         }
+
+        self.broken_objects = self.find_broken_objects(connection).await?;
         if self.info.settings().is_interest() {
             let consumers = connection.list_consumers(stream).await?.infos;
             let filters = consumers
@@ -125,33 +136,29 @@ impl<'a> Situation<'a> {
         Ok(())
     }
 
-    fn scope(&self) -> Scope<'_> {
-        let keys = self.names.iter().filter_map(|name| match name {
-            NamePattern::Key(pattern) => Some(pattern.clone()),
-            NamePattern::Object(_) => None,
-        });
-        // A schedule that has fired is gone, and only its message on the target subject shows that.
-        let subjects = self.saved.selected.iter().flat_map(|entry| {
-            let target = exact_header(&entry.headers, "Nats-Schedule-Target")
-                .and_then(|target| str::from_utf8(target).ok());
-            [entry.subject.as_str()].into_iter().chain(target)
-        });
-        let oldest_ns = self
-            .saved
-            .selected
+    async fn find_broken_objects(
+        &self,
+        connection: &Connection,
+    ) -> Result<BTreeSet<u64>, RequestError> {
+        let saved = self.saved.selected.iter();
+        let saved_times: HashSet<_> = saved.map(|entry| entry.id.time_ns).collect();
+        let unchanged = self
+            .live
             .iter()
-            .map(|entry| entry.id.time_ns)
-            .min();
-        match self.model.meaning {
-            Meaning::Objects => Scope::Objects,
-            _ if !self.names.is_empty() => Scope::Keys(keys.collect()),
-            Meaning::Events | Meaning::Jobs if !self.model.replaces_messages() => {
-                Scope::Subjects(subjects.collect(), oldest_ns)
-            }
-            Meaning::Events | Meaning::Jobs | Meaning::Keys | Meaning::Counters => {
-                Scope::Subjects(subjects.collect(), None)
-            }
+            .filter(|entry| saved_times.contains(&entry.id.time_ns));
+        let counts = unchanged.filter_map(|entry| {
+            let (subject, object) = entry.chunk_subject().zip(entry.object.as_ref())?;
+            Some(async move {
+                let chunks = connection.count_subject(self.info.name(), &subject).await?;
+                Ok::<_, RequestError>((chunks < object.chunks).then_some(entry.sequence))
+            })
+        });
+
+        let (mut counts, mut broken) = (connection.queries(counts), BTreeSet::new());
+        while let Some(count) = counts.next().await {
+            broken.extend(count?);
         }
+        Ok(broken)
     }
 
     /// Returns the selected subjects with their messages.
@@ -165,8 +172,7 @@ impl<'a> Situation<'a> {
                 .push(entry);
         }
         for entry in &self.live {
-            let is_named = self.names.iter().any(|name| name.matches(entry));
-            if is_named || subjects.contains_key(entry.subject.as_str()) {
+            if subjects.contains_key(entry.subject.as_str()) || self.names.selects(entry) {
                 subjects
                     .entry(entry.subject.as_str())
                     .or_default()

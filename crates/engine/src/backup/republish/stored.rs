@@ -1,112 +1,230 @@
-//! Reads the live messages that a plan depends on.
+//! Reads the live messages that a plan depends on: singly if they are a small part of the stream, and else from a snapshot.
+//!
+//! A snapshot is only a source of messages. It is never stored, and the leader is asked for whatever it may lack.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use futures_util::StreamExt as _;
+use time::OffsetDateTime;
+use tokio::sync::mpsc;
+use tracing::debug;
 
 use super::entry::{Entry, Place};
-use crate::jetstream::{Connection, Result, StreamInfo, read_messages};
+use super::scope::Scope;
+use crate::backup::blocking::{ChunkReader, join};
+use crate::backup::error::{BackupError, Result};
+use crate::jetstream::{Connection, ReadAhead, RequestError, SnapshotOptions, StreamInfo};
+use lifeboat_archive::internal::model::SubjectPattern;
 use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::model::{StoredMessage, SubjectPattern};
-use lifeboat_archive::internal::{Message, Sequences};
+use lifeboat_archive::internal::{Archive, Message, Sequences};
 
-/// A selection of few subjects with few messages is read by subject, so that one key of a large bucket costs few requests.
-const MAX_SUBJECTS: usize = 16;
-const MAX_MESSAGES_BY_SUBJECT: usize = 1000;
+/// A single read costs the server as much as this many messages or KiB in a snapshot (measured).
+const READ_COST: u64 = 10;
+/// Fewer reads are not worth a snapshot.
+const MIN_READS: u64 = 200;
+/// The reads that show that a filter has no further message.
+const READS_PER_FILTER: u64 = 2;
 /// By how much a message can be older than the one before it, after a change of the leader.
 const CLOCK_SKEW_NS: i64 = 60_000_000_000;
-const OBJECT_NAMES: &str = "$O.*.M.>";
+const CHUNKS_AHEAD: usize = 8;
 
-pub(super) enum Scope<'a> {
-    /// With a time, earlier messages do not matter.
-    Subjects(BTreeSet<&'a str>, Option<i64>),
-    Keys(Vec<SubjectPattern>),
-    /// The messages that name objects, and no chunks.
-    Objects,
-}
+/// Live messages by their sequences.
+type Entries = BTreeMap<u64, Entry>;
 
 pub(super) struct Reader<'a> {
     pub(super) connection: &'a Connection,
     pub(super) info: &'a StreamInfo,
+    /// The number of subjects that the stream has.
+    pub(super) subjects: u64,
     pub(super) meaning: Meaning,
 }
 
-impl Reader<'_> {
-    pub(super) async fn read(&self, scope: &Scope<'_>) -> Result<Vec<Entry>> {
-        let (filters, most): (Vec<String>, _) = match scope {
-            Scope::Subjects(subjects, _) => (
-                subjects.iter().map(ToString::to_string).collect(),
-                MAX_MESSAGES_BY_SUBJECT,
-            ),
-            Scope::Keys(patterns) => (
-                patterns.iter().map(ToString::to_string).collect(),
-                MAX_MESSAGES_BY_SUBJECT,
-            ),
-            Scope::Objects => (vec![OBJECT_NAMES.to_owned()], usize::MAX),
-        };
-        if filters.len() <= MAX_SUBJECTS
-            && let Some(entries) = self.read_filters(&filters, most).await?
-        {
-            return Ok(entries);
-        }
+/// The single reads that find the messages of a scope.
+struct Search<'a> {
+    candidates: Sequences,
+    filters: Vec<&'a str>,
+    expected_reads: u64,
+}
 
-        let first = match scope {
-            Scope::Subjects(_, Some(time_ns)) => {
+impl Reader<'_> {
+    pub(super) async fn read(&self, scope: Scope) -> Result<Vec<Entry>, RequestError> {
+        let scope = Arc::new(scope);
+        let search = self.plan_search(&scope).await?;
+        let state = self.info.state;
+        let snapshot_cost =
+            (state.messages.saturating_add(state.bytes >> 10) / READ_COST).max(MIN_READS);
+
+        // One subject can have most messages of a stream, so the estimate is checked while reading.
+        let mut entries = None;
+        if search.expected_reads <= snapshot_cost {
+            entries = self.read_singly(&scope, &search, snapshot_cost).await?;
+        }
+        if entries.is_none() {
+            let read = self.read_snapshot(&scope).await;
+            entries = read
+                .inspect_err(|error| debug!(%error, "no snapshot; reading singly"))
+                .ok();
+        }
+        if entries.is_none() {
+            entries = self.read_singly(&scope, &search, u64::MAX).await?;
+        }
+        Ok(entries.unwrap_or_default().into_values().collect())
+    }
+
+    async fn plan_search<'s>(&self, scope: &'s Scope) -> Result<Search<'s>, RequestError> {
+        let state = self.info.state;
+        let first = match scope.since_ns {
+            Some(time_ns) => {
                 self.find_first_since(time_ns.saturating_sub(CLOCK_SKEW_NS))
                     .await?
             }
-            Scope::Subjects(_, None) | Scope::Keys(_) | Scope::Objects => {
-                self.info.state.first_seq.max(1)
-            }
+            None => state.first_seq.max(1),
         };
-        self.read_from(first, scope).await
+        let mut candidates = Sequences::new();
+        candidates.insert_range(first..=state.last_seq);
+
+        let in_range = candidates.len().min(state.messages);
+        let matching = scope.subjects.saturating_mul(in_range) / self.subjects.max(1);
+        let by_filter = matching.min(in_range) + scope.filters.len() as u64 * READS_PER_FILTER;
+        let filters: Vec<_> = scope.filters.iter().map(String::as_str).collect();
+        let are_valid = filters
+            .iter()
+            .all(|filter| filter.parse::<SubjectPattern>().is_ok());
+        // The chunks of objects are too large to read them in passing.
+        let is_cheaper =
+            by_filter < in_range || filters.len() <= 1 || self.meaning == Meaning::Objects;
+        let (filters, expected_reads) = if are_valid && is_cheaper {
+            (filters, by_filter)
+        } else {
+            (vec![">"], in_range)
+        };
+        Ok(Search {
+            candidates,
+            filters,
+            expected_reads,
+        })
     }
 
-    /// Returns `None` if they have more than `most` messages.
-    async fn read_filters(&self, filters: &[String], most: usize) -> Result<Option<Vec<Entry>>> {
-        let (connection, stream) = (self.connection, self.info.name());
-        let mut entries = BTreeMap::new();
-        for filter in filters {
-            let mut from = 1;
-            while from <= self.info.state.last_seq
-                && let Some(message) = connection.next_of_subject(stream, filter, from).await?
-            {
-                if entries.len() == most {
-                    return Ok(None);
-                }
-                from = message.sequence.max(from) + 1;
-                entries.insert(message.sequence, self.entry_of(&message));
-            }
-        }
-        Ok(Some(entries.into_values().collect()))
+    /// Returns `None` if the search finds more than `most` messages.
+    async fn read_singly(
+        &self,
+        scope: &Scope,
+        search: &Search<'_>,
+        most: u64,
+    ) -> Result<Option<Entries>, RequestError> {
+        let mut read_ahead = ReadAhead::new(self.connection);
+        read_ahead.expect_total(self.info.state.bytes);
+        let _link = self.connection.reserve_link(self.info.state.bytes).await;
+        let (mut entries, mut found) = (Entries::new(), 0);
+        let candidates = search.candidates.clone();
+        let probing = self.connection.probe(
+            self.info.name(),
+            candidates,
+            &search.filters,
+            &mut read_ahead,
+            |message| {
+                add_selected(&mut entries, &Message::from(message), scope, self.meaning);
+                found += 1;
+                found <= most
+            },
+        );
+        probing.await?;
+        Ok((found <= most).then_some(entries))
     }
 
-    async fn read_from(&self, first: u64, scope: &Scope<'_>) -> Result<Vec<Entry>> {
+    async fn read_snapshot(&self, scope: &Arc<Scope>) -> Result<Entries> {
         let (connection, stream) = (self.connection, self.info.name());
-        let mut sequences = Sequences::new();
-        sequences.insert_range(first..=self.info.state.last_seq);
-        let sequences = connection.stored_among(stream, sequences, u64::MAX).await?;
-
-        let mut entries = Vec::new();
-        let mut messages = pin!(read_messages(connection, stream, sequences.iter()));
-        while let Some(message) = messages.next().await {
-            match message {
-                Ok(message) if scope.contains(&message.subject) => {
-                    entries.push(self.entry_of(&message))
-                }
-                Err(error) if !error.is_message_not_found() => return Err(error),
-                Ok(_) | Err(_) => {}
-            }
+        let failed = || BackupError::request(format!("reading a snapshot of {stream}"));
+        let Scanned {
+            mut entries,
+            stored,
+            lacking,
+        } = self.scan_snapshot(scope).await?;
+        entries.retain(|sequence, _| stored.contains(*sequence));
+        if !lacking.is_empty() {
+            let search = Search {
+                candidates: connection
+                    .stored_among(stream, lacking, u64::MAX)
+                    .await
+                    .map_err(failed())?,
+                filters: vec![">"],
+                expected_reads: 0,
+            };
+            let others = self.read_singly(scope, &search, u64::MAX).await;
+            entries.extend(others.map_err(failed())?.into_iter().flatten());
         }
         Ok(entries)
     }
 
+    async fn scan_snapshot(&self, scope: &Arc<Scope>) -> Result<Scanned> {
+        let (connection, stream) = (self.connection, self.info.name());
+        let failed = || BackupError::request(format!("reading a snapshot of {stream}"));
+        let options = SnapshotOptions {
+            no_consumers: true,
+            ..SnapshotOptions::default()
+        };
+        let options = options.for_link(connection);
+        let link = connection.reserve_snapshot(self.info, options).await;
+        let mut snapshot = connection
+            .snapshot(stream, options)
+            .await
+            .map_err(failed())?;
+        let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
+        let (scope, meaning) = (Arc::clone(scope), self.meaning);
+        let scanning = lifeboat_wait::spawn_blocking(move || {
+            let (mut entries, mut seen) = (Entries::new(), Sequences::new());
+            let mut on_message = |message: &Message<'_>| {
+                seen.insert(message.sequence);
+                add_selected(&mut entries, message, &scope, meaning);
+            };
+            let scan = Archive::scan_reader(
+                ChunkReader::new(chunks),
+                Arc::new(|_| Ok(())),
+                &mut on_message,
+            )?;
+            scan.defects.check()?;
+            Ok::<_, BackupError>((entries, seen, scan))
+        });
+        while let Some(chunk) = snapshot.next_chunk().await.map_err(failed())? {
+            // If the scan has failed, its result has the reason.
+            if sender.send(chunk).await.is_err() {
+                break;
+            }
+        }
+        drop((sender, link));
+        let (entries, seen, scan) = join(scanning).await??;
+
+        // Blocks keep removed messages. Without an index, only the leader knows which those are.
+        let stored = match scan.is_exact {
+            true => scan.live,
+            false => connection
+                .stored_among(stream, seen, u64::MAX)
+                .await
+                .map_err(failed())?,
+        };
+        let state = snapshot.stream_state().map_err(failed())?;
+        let mut lacking = Sequences::new();
+        if stored.rank(state.last_seq) < state.messages {
+            lacking.insert_range(state.first_seq.max(1)..=state.last_seq);
+            lacking -= &stored;
+        }
+        Ok(Scanned {
+            entries,
+            stored,
+            lacking,
+        })
+    }
+
     /// Bisects, because servers before 2.11 find no message by its time.
-    async fn find_first_since(&self, time_ns: i64) -> Result<u64> {
+    async fn find_first_since(&self, time_ns: i64) -> Result<u64, RequestError> {
         let state = self.info.state;
         let mut open = state.first_seq.max(1)..state.last_seq.saturating_add(1);
-        while !open.is_empty() {
+        let is_later = |first: OffsetDateTime| first.unix_timestamp_nanos() >= i128::from(time_ns);
+        if state.first_ts.is_some_and(is_later) {
+            return Ok(open.start);
+        }
+        // The rest costs less to read than to bisect.
+        while open.end.saturating_sub(open.start) > MIN_READS / 2 {
             let middle = open.start.midpoint(open.end);
             match self
                 .connection
@@ -119,20 +237,20 @@ impl Reader<'_> {
         }
         Ok(open.start)
     }
-
-    fn entry_of(&self, message: &StoredMessage) -> Entry {
-        Entry::of(&Message::from(message), Place::Stream, self.meaning)
-    }
 }
 
-impl Scope<'_> {
-    fn contains(&self, subject: &str) -> bool {
-        match self {
-            Self::Subjects(subjects, _) => subjects.contains(subject),
-            Self::Keys(patterns) => patterns
-                .iter()
-                .any(|pattern| pattern.matches(subject.as_bytes())),
-            Self::Objects => true,
-        }
+/// What a snapshot has shown.
+struct Scanned {
+    /// They can include removed messages.
+    entries: Entries,
+    /// The messages of the snapshot that the stream has.
+    stored: Sequences,
+    /// The sequences at which the stream can have further messages.
+    lacking: Sequences,
+}
+
+fn add_selected(entries: &mut Entries, message: &Message<'_>, scope: &Scope, meaning: Meaning) {
+    if scope.contains(message) {
+        entries.insert(message.sequence, Entry::of(message, Place::Stream, meaning));
     }
 }

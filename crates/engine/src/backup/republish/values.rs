@@ -1,5 +1,7 @@
 //! Chooses the values that keys get back. Only the last message of a key counts, so an old one must not follow a newer one unasked.
 
+use std::collections::HashSet;
+
 use super::entry::Entry;
 use super::events::Recognizer;
 use super::options::Undo;
@@ -179,11 +181,13 @@ impl Choice {
 }
 
 pub(super) fn describe_unmatched(situation: &Situation<'_>, undo: &Undo) -> Vec<String> {
-    let entries = || situation.saved.selected.iter().chain(&situation.live);
-    let names = undo.names.iter().zip(&situation.names);
-    let unmatched = names.filter(|(_, pattern)| !entries().any(|entry| pattern.matches(entry)));
+    let entries = situation.saved.selected.iter().chain(&situation.live);
+    let matched = entries.flat_map(|entry| situation.names.indexes_of(entry));
+    let matched: HashSet<_> = matched.collect();
+    let names = undo.names.iter().enumerate();
+    let unmatched = names.filter(|(index, _)| !matched.contains(index));
     let noun = undo.kind.noun();
     unmatched
-        .map(|(name, _)| format!("neither the backup nor the bucket has a trace of {noun} {name}; check the name, or choose another backup"))
+        .map(|(_, name)| format!("neither the backup nor the bucket has a trace of {noun} {name}; check the name, or choose another backup"))
         .collect()
 }

@@ -8,7 +8,6 @@ mod rewind;
 mod rollback;
 mod rollback_scope;
 pub(super) mod series;
-pub(super) mod slots;
 mod staged_config;
 mod upload;
 mod upload_source;

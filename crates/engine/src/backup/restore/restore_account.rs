@@ -13,7 +13,6 @@ use lifeboat_wait::pause_for;
 
 use super::replace::path_next_to;
 use super::restore_stream::{RestoreTarget, restore_into};
-use super::slots::Slots;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
@@ -22,6 +21,7 @@ use crate::backup::plan::placement::USAGE_REPORT_DELAY;
 use crate::backup::plan::upload_form::UploadOrder;
 use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::Stop;
+use crate::backup::slots::Slots;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
@@ -141,7 +141,7 @@ async fn execute(
         let mut orders = group.iter().map(|planned| planned.plan.upload.order);
         let is_unordered = orders.all(|order| order == UploadOrder::Any);
         let jobs = if is_unordered { options.jobs.max(1) } else { 1 };
-        let slots = &Slots::new(jobs);
+        let slots = &Slots::new(jobs, target.connection.round_trip());
         let restores = group.into_iter().map(|planned| {
             let stop = stop.clone();
             async move {

@@ -23,9 +23,12 @@ use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::placement::{USAGE_REPORT_DELAY, retry_while_offline};
+use crate::backup::plan::restore_plan::Action;
 use crate::backup::plan::upload_form::SizeLimit;
+use crate::backup::reservations::Reservation;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::RestoreMarker;
+use crate::backup::slots::SMALL_STREAM_BYTES;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo};
 
@@ -124,7 +127,9 @@ impl RestoreJob<'_> {
         marker: &RestoreMarker,
         config: &Value,
     ) -> Result<Comparison> {
-        self.take_turn().await?;
+        if !self.may_overlap() {
+            self.take_turn().await?;
+        }
         let link = self.connection.reserve_link(self.plan.bytes).await;
         let began_at = OffsetDateTime::now_utc();
         let mut transfer = self.request(marker, config, &source.state).await?;
@@ -160,6 +165,15 @@ impl RestoreJob<'_> {
             owns_name: true,
         };
         Err(partial.roll_back(failure).await)
+    }
+
+    /// Whether the stream can be sent beside others. The plan has found room for one large or limited stream at a time.
+    fn may_overlap(&self) -> bool {
+        let plan = self.plan;
+        self.connection.survives_parallel_restores()
+            && plan.action == Action::Create
+            && plan.bytes < SMALL_STREAM_BYTES
+            && Reservation::of(self.connection, plan).is_none()
     }
 
     /// Asks the server to start the restore, which reserves the name of the stream. Repeats the request if it was

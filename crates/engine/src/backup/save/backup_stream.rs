@@ -154,7 +154,7 @@ async fn attempt(
     // checked first.
     let mut before = SourceState::fetch_for_snapshot(connection, stream).await?;
     retry.has_existed = true;
-    let mut options = retry.options.snapshot;
+    let mut options = retry.options.snapshot.for_link(connection);
     let link = connection.reserve_snapshot(&before.info, options).await;
     if link.has_waited {
         before = SourceState::fetch_for_snapshot(connection, stream).await?;

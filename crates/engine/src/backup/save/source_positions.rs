@@ -4,7 +4,6 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use lifeboat_wait::{Probe, pause_for, until};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -21,8 +20,6 @@ const STORE_TIME: Duration = Duration::from_millis(100);
 const HEARTBEAT: Duration = Duration::from_secs(1);
 /// How long to wait for a moment in which the stream has caught up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
-/// Number of sources that are observed in parallel.
-const PARALLEL: usize = 16;
 
 /// Returns the positions of the sources for which the servers give evidence.
 pub(super) async fn fetch_source_positions(
@@ -53,8 +50,7 @@ pub(super) async fn fetch_source_positions(
         };
         (source, position)
     });
-    let observations: Vec<_> = observations.collect();
-    let mut observations = futures_util::stream::iter(observations).buffer_unordered(PARALLEL);
+    let mut observations = connection.queries(observations);
     while let Some((source, position)) = observations.next().await {
         if let Some(position) = position {
             positions.insert(&source, position);

@@ -15,12 +15,15 @@ use super::frames::{Frame, RawMessage, Socket};
 use super::handshake::{greet, log_in};
 use crate::jetstream::error::{RequestError, Result};
 use crate::jetstream::settings::ConnectSettings;
+use crate::jetstream::transfers::MAX_REQUESTS;
 use crate::jetstream::violations;
 
 /// How long an address is tried before the next one is tried beside it.
 const HEAD_START: Duration = Duration::from_millis(250);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
-const MAX_QUEUED: usize = 256;
+const MAX_QUEUED: usize = 2 * MAX_REQUESTS;
+/// Queued requests are written together, up to this size.
+const WRITE_BYTES: usize = 64 << 10;
 
 /// Its connection ends with its last clone.
 #[derive(Debug, Clone)]
@@ -102,6 +105,15 @@ impl RawClient {
     }
 }
 
+impl Request {
+    /// Appends its protocol line and its message.
+    fn move_to(&mut self, text: &mut Vec<u8>, reply: &str) {
+        let verb = if self.has_headers { "HPUB" } else { "PUB" };
+        text.extend(format!("{verb} {} {reply} ", self.subject).into_bytes());
+        text.extend(std::mem::take(&mut self.content));
+    }
+}
+
 async fn serve(
     mut socket: Socket,
     inbox: &str,
@@ -111,14 +123,16 @@ async fn serve(
     loop {
         let outgoing = tokio::select! {
             request = requests.recv() => {
-                let Some(mut request) = request else { return Ok(()) };
-                number += 1;
-                let reply = format!("{inbox}.{number}");
-                let verb = if request.has_headers { "HPUB" } else { "PUB" };
-                let start = format!("{verb} {} {reply} ", request.subject);
-                let text = [start.into_bytes(), std::mem::take(&mut request.content)].concat();
+                let Some(first) = request else { return Ok(()) };
                 open.retain(|_, one| !one.responses.is_closed());
-                open.insert(reply, request);
+                let (mut next, mut text) = (Some(first), Vec::new());
+                while let Some(mut request) = next {
+                    number += 1;
+                    let reply = format!("{inbox}.{number}");
+                    request.move_to(&mut text, &reply);
+                    open.insert(reply, request);
+                    next = (text.len() < WRITE_BYTES).then(|| requests.try_recv().ok()).flatten();
+                }
                 Some(text)
             }
             frame = socket.next_frame() => dispatch(frame?, &open),

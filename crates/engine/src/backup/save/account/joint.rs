@@ -94,7 +94,12 @@ impl<'r, 'a> JointRun<'r, 'a> {
 
     pub(super) async fn save(&mut self, streams: Vec<Selected>) {
         let jobs = self.runs.first().map_or(1, |run| run.options.jobs);
-        let slots = SharedSlots::new(jobs);
+        let round_trip = self
+            .runs
+            .iter()
+            .map(|run| run.connection.round_trip())
+            .max();
+        let slots = SharedSlots::new(jobs, round_trip.unwrap_or_default());
         let mut names = vec![Vec::new(); self.runs.len()];
         for (index, name) in streams {
             names[index].push(name);

@@ -7,7 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::StreamExt as _;
 use glob::Pattern;
 use serde_json::{Map, Value};
 
@@ -15,13 +14,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::save::repair::is_queue;
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, ConsumerInfo, StreamInfo};
+use crate::jetstream::{Connection, ConsumerInfo, Load, StreamInfo};
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::AccountCounts;
-
-/// The number of streams whose consumers are listed at the same time.
-const PARALLEL_LISTS: usize = 16;
 
 /// The streams of the account, and which of them to back up.
 pub(crate) struct StreamSelection {
@@ -81,7 +77,7 @@ impl StreamSelection {
         &self,
         connection: &Connection,
     ) -> BTreeMap<String, Vec<ConsumerInfo>> {
-        let (mut requests, mut consumers) = (Vec::new(), BTreeMap::new());
+        let (mut lists, mut consumers) = (connection.pipeline(Load::Query), BTreeMap::new());
         for name in self.selected_of(false) {
             match self
                 .infos
@@ -92,12 +88,13 @@ impl StreamSelection {
                     drop(consumers.insert(name, Vec::new()))
                 }
                 Some(info) => {
-                    requests.push(async move { (connection.reach_consumers(info).await, name) });
+                    lists.push(info.consumer_page_bytes(), async move {
+                        (connection.reach_consumers(info).await, name)
+                    });
                 }
                 None => {}
             }
         }
-        let mut lists = futures_util::stream::iter(requests).buffer_unordered(PARALLEL_LISTS);
         while let Some((list, name)) = lists.next().await {
             // The backup of the stream makes the same request, and reports why it fails.
             consumers.extend(list.ok().map(|(list, _)| (name, list.infos)));

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use tokio::sync::Semaphore;
 
 use super::order::StreamSelection;
 use super::stream_saver::{Outcome, PARALLEL_COMMITS, SharedSlots, StreamSaver};
@@ -15,6 +14,7 @@ use crate::backup::options::AccountOptions;
 use crate::backup::save::changes::increments::Increments;
 use crate::backup::save::repair::{Additions, Repair, Tail};
 use crate::backup::save::seal::SealedBackup;
+use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
@@ -89,13 +89,12 @@ impl AccountRun<'_> {
             let has_silent = !silent.is_empty();
             Box::pin(increments.list(connection, answering, total, has_silent)).await;
         }
-        let jobs = self.options.jobs.clamp(1, Semaphore::MAX_PERMITS);
         let reads = if connection.is_continuous() {
-            jobs.max(PARALLEL_CHANGES)
+            Slots::ignoring_sizes(self.options.jobs.max(PARALLEL_CHANGES))
         } else {
-            jobs
+            Slots::new(self.options.jobs, connection.round_trip())
         };
-        let parallel = reads + PARALLEL_COMMITS + waits.len().min(PARALLEL_WAITS);
+        let parallel = reads.count() + PARALLEL_COMMITS + waits.len().min(PARALLEL_WAITS);
         let saver = &StreamSaver {
             connection,
             options: self.options,
@@ -104,7 +103,7 @@ impl AccountRun<'_> {
             directory,
             is_new: self.is_new,
             increments: self.increments,
-            reads: Semaphore::new(reads),
+            reads,
             shared,
         };
         let backups = names.into_iter().map(|name| async move {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -12,6 +13,7 @@ use crate::backup::options::AccountOptions;
 use crate::backup::save::backup_stream::prepare_backup;
 use crate::backup::save::changes::increments::{Attempt, Increments};
 use crate::backup::save::commit::PendingBackup;
+use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
@@ -37,14 +39,14 @@ enum Reading<'a> {
 
 /// The limits that the streams of all accounts share.
 pub(super) struct SharedSlots {
-    snapshots: Semaphore,
+    snapshots: Slots,
     commits: Semaphore,
 }
 
 impl SharedSlots {
-    pub(super) fn new(jobs: usize) -> Self {
+    pub(super) fn new(jobs: usize, round_trip: Duration) -> Self {
         Self {
-            snapshots: Semaphore::new(jobs.clamp(1, Semaphore::MAX_PERMITS)),
+            snapshots: Slots::new(jobs, round_trip),
             commits: Semaphore::new(PARALLEL_COMMITS),
         }
     }
@@ -61,7 +63,7 @@ pub(super) struct StreamSaver<'a> {
     pub(super) is_new: bool,
     pub(super) increments: Option<&'a Increments<'a>>,
     /// Limits the streams of this account that are read at the same time.
-    pub(super) reads: Semaphore,
+    pub(super) reads: Slots,
     pub(super) shared: &'a SharedSlots,
 }
 
@@ -79,11 +81,14 @@ impl StreamSaver<'_> {
     }
 
     /// Takes one of the `slots`. A silent stream takes none, because it waits for its leader.
-    async fn wait_for<'s>(&self, slots: &'s Semaphore, name: &str) -> Option<SemaphorePermit<'s>> {
+    async fn wait_for<'s>(&self, slots: &'s Slots, name: &str) -> Option<SemaphorePermit<'s>> {
         if self.selection.silent.contains(name) {
             return None;
         }
-        slots.acquire().await.ok()
+        let info = self.selection.infos.get(name);
+        slots
+            .take(info.map_or(u64::MAX, |info| info.state.bytes))
+            .await
     }
 
     /// Reads a stream within the limits of its round.

@@ -173,7 +173,7 @@ impl<'a> Additions<'a> {
         let (saved, read_ahead) = (&mut self.saved, &mut self.read_ahead);
         let wanted = candidates.clone();
         let found = (self.connection)
-            .probe(&self.stream, wanted, filter, read_ahead, |message| {
+            .probe(&self.stream, wanted, &[filter], read_ahead, |message| {
                 saved.add(message);
                 saved.failure.is_none()
             })
