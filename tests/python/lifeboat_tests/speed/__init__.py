@@ -1,0 +1,1 @@
+"""The benchmark of all commands. `run` is its program."""
