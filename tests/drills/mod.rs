@@ -17,6 +17,7 @@ mod init;
 mod lab;
 mod lab_clients;
 mod limits;
+mod long_histories;
 pub(crate) mod matrix;
 mod needs_containers;
 mod needs_helm;
