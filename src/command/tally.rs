@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use futures_util::{StreamExt as _, stream};
 use time::OffsetDateTime;
 
 use super::repo_source::{Source, lasting_directory};
@@ -71,13 +72,12 @@ impl Counter<'_> {
         summary: &AccountRestoreSummary,
         backups: &BTreeMap<String, PathBuf>,
     ) -> Vec<TallyRow> {
-        let mut rows = Vec::new();
-        for (stream, restored) in summary.restored.iter().filter(|(_, own)| !own.skipped) {
-            if let Some(backup) = backups.get(stream) {
-                rows.push(self.count_restore(restored, backup, Relatives::All).await);
-            }
-        }
-        rows
+        let restored = summary.restored.iter().filter(|(_, own)| !own.skipped);
+        let counts = restored.filter_map(|(stream, restored)| {
+            Some(self.count_restore(restored, backups.get(stream)?, Relatives::All))
+        });
+        let counts = stream::iter(counts.collect::<Vec<_>>());
+        counts.buffered(self.tallies.capacity()).collect().await
     }
 
     pub(super) async fn count_restore(

@@ -13,6 +13,9 @@ use lifeboat_engine::internal::audit::Confirmation;
 use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::BackupPlace;
 
+/// Streams are counted at the same time, and their records go to the same files.
+static WRITER: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
 pub(super) struct RestoredStream<'a> {
     pub(super) connection: &'a Connection,
     pub(super) name: &'a str,
@@ -31,6 +34,7 @@ impl RestoredStream<'_> {
         let origin = self.connection.origin(std::slice::from_ref(&info)).await;
         let record = Confirmation::of_restore(origin, self.name, created_ns);
 
+        let _only_writer = WRITER.lock().await;
         for directory in directories
             .iter()
             .filter(|directory| self.has_source_in(directory))

@@ -2,9 +2,9 @@
 
 mod planning;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -25,7 +25,7 @@ use crate::report::recovery_plan::PlanReport;
 use crate::ui;
 use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
 use lifeboat_archive::internal::model::{count, list_names};
-use lifeboat_engine::internal::backup::{AccountTally, Change, IfExists, RecoveryProgress};
+use lifeboat_engine::internal::backup::{AccountTally, Change, Count, IfExists, RecoveryProgress};
 use lifeboat_engine::internal::triage::recovery::{RepairState, StreamWork};
 use lifeboat_engine::internal::triage::{StreamTriage, Triage};
 use planning::Plan;
@@ -179,30 +179,15 @@ impl StreamRepairs<'_> {
 
     /// A stream that differs from its plan leaves the journal, so that the next run plans for it anew.
     async fn count_streams(&mut self, plan: &Plan) -> Result<(), Failure> {
-        let tallies: BTreeMap<_, _> = plan
-            .connections
-            .accounts
-            .iter()
-            .map(|(account, connection)| (account, AccountTally::new(connection)))
-            .collect();
+        let mut all_counts = Vec::new();
+        for (account, connection) in &plan.connections.accounts {
+            let tallies = AccountTally::new(connection);
+            all_counts.extend(Box::pin(self.count_account(plan, account, &tallies)).await?);
+        }
         let (mut lacking, mut uncounted) = (Vec::new(), Vec::new());
-        for stream in &self.triage.streams {
-            let label = stream.label();
-            let is_restored = self
-                .file
-                .journal
-                .streams
-                .get(&label)
-                .is_some_and(|record| record.state == RepairState::Restored);
-            let Some(tallies) = tallies
-                .get(&stream.evidence.account_id)
-                .filter(|_| is_restored)
-            else {
-                continue;
-            };
-            Box::pin(self.record_restore(plan, stream)).await?;
-            ui::status(&format!("counting {label}"));
-            let comparison = Box::pin(self.count_stream(plan, stream, tallies)).await?;
+        for (label, counted) in all_counts {
+            let comparison = counts::compare(&counted, &self.file.journal.streams[&label]);
+            self.report.add_count(label.clone(), counted);
             let is_allowed = self
                 .arguments
                 .allow
@@ -222,8 +207,8 @@ impl StreamRepairs<'_> {
                     record.counted_ns = Some(nanoseconds_of(OffsetDateTime::now_utc()));
                 }
             }
-            self.file.save()?;
         }
+        self.file.save()?;
         if !lacking.is_empty() {
             Err(Failure::new(
                 Exit::Failed,
@@ -240,6 +225,38 @@ impl StreamRepairs<'_> {
         } else {
             Ok(())
         }
+    }
+
+    /// Counts the restored streams of an account. Returns their labels and counts.
+    async fn count_account(
+        &self,
+        plan: &Plan,
+        account: &str,
+        tallies: &AccountTally<'_>,
+    ) -> Result<Vec<(String, Count)>, Failure> {
+        let restored = self.triage.streams.iter().filter(|stream| {
+            let record = self.file.journal.streams.get(&stream.label());
+            stream.evidence.account_id == account
+                && record.is_some_and(|record| record.state == RepairState::Restored)
+        });
+        let restored: Vec<_> = restored.collect();
+        // The backups of an earlier run are exported again, which needs room.
+        let has_all_backups = restored
+            .iter()
+            .all(|stream| plan.streams.backup_of(&stream.label()).is_some());
+        let parallel = if has_all_backups {
+            tallies.capacity()
+        } else {
+            1
+        };
+        let counts = restored.into_iter().map(|stream| async move {
+            Box::pin(self.record_restore(plan, stream)).await?;
+            ui::status(&format!("counting {}", stream.label()));
+            let count = Box::pin(self.count_stream(plan, stream, tallies)).await?;
+            Ok((stream.label(), count))
+        });
+        let counts = futures_util::stream::iter(counts.collect::<Vec<_>>());
+        counts.buffered(parallel).try_collect().await
     }
 
     /// Without the record, a triage can doubt the stream until its next backup. That is no reason to stop.
@@ -260,11 +277,11 @@ impl StreamRepairs<'_> {
     }
 
     async fn count_stream(
-        &mut self,
+        &self,
         plan: &Plan,
         stream: &StreamTriage,
         tallies: &AccountTally<'_>,
-    ) -> Result<Comparison, Failure> {
+    ) -> Result<Count, Failure> {
         let label = stream.label();
         let record = &self.file.journal.streams[&label];
         let counting = async {
@@ -291,10 +308,7 @@ impl StreamRepairs<'_> {
             };
             Ok(counts::count(tallies, request).await)
         };
-        let count = self.operator.unless_stopped(counting).await?;
-        let comparison = counts::compare(&count, record);
-        self.report.add_count(label, count);
-        Ok(comparison)
+        self.operator.unless_stopped(counting).await
     }
 }
 

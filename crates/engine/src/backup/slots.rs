@@ -19,14 +19,23 @@ pub(crate) struct Slots {
     of_large_stream: u32,
 }
 
+fn small_streams_per_job(round_trip: Duration) -> u32 {
+    let under_way = round_trip.as_micros() / SMALL_STREAM_TIME.as_micros();
+    let under_way = u32::try_from(under_way).unwrap_or(u32::MAX);
+    under_way.clamp(2, MAX_SMALL_STREAMS)
+}
+
 impl Slots {
     pub(crate) fn new(jobs: usize, round_trip: Duration) -> Self {
         if jobs <= 1 {
             return Self::ignoring_sizes(1);
         }
-        let under_way = round_trip.as_micros() / SMALL_STREAM_TIME.as_micros();
-        let under_way = u32::try_from(under_way).unwrap_or(u32::MAX);
-        Self::with(jobs, under_way.clamp(2, MAX_SMALL_STREAMS))
+        Self::with(jobs, small_streams_per_job(round_trip))
+    }
+
+    /// Admits one large stream, or several small ones.
+    pub(crate) fn of_one_job(round_trip: Duration) -> Self {
+        Self::with(1, small_streams_per_job(round_trip))
     }
 
     pub(crate) fn ignoring_sizes(jobs: usize) -> Self {

@@ -100,7 +100,8 @@ impl RestoreJob<'_> {
             return Err(BackupError::comparison_incomplete(stream, &reason));
         }
         let leader = info.leader();
-        let is_standalone = leader.is_none();
+        // From 2.15 on, a standalone server names itself as the leader.
+        let is_standalone = leader.is_none() || self.connection.is_standalone();
         let mut remaining: BTreeSet<String> = [leader.unwrap_or_default().to_owned()].into();
         if self.options.every_replica && waivers.step_down.is_none() {
             remaining.extend(info.followers().into_iter().map(str::to_owned));

@@ -18,7 +18,7 @@ use super::room::{plan_uploads, tier_of};
 use super::surroundings::check_surroundings;
 use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
-use crate::backup::error::{Result, check_name};
+use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::backup::stream_backup::StreamBackup;
@@ -39,15 +39,19 @@ pub fn plan_restore<'a>(
     options: &'a RestoreOptions,
 ) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
     Box::pin(async move {
-        // Both take some time: listening for publishers, and reading a large archive.
-        let (backup, published) = tokio::join!(
-            StreamBackup::open(directory),
+        let planning = async {
+            let backup = StreamBackup::open(directory).await?;
+            let target = TargetAccount::fetch(connection).await?;
+            let mut plan = plan_stream(&target, &backup, options).await?;
+            check_target(&target, &backup, options, &mut plan).await?;
+            Ok::<_, BackupError>((backup, plan))
+        };
+        // Listening for publishers takes about as long as the plan of a small or distant stream.
+        let (planned, published) = tokio::join!(
+            Box::pin(planning),
             detect_publisher_of_backup(connection, directory)
         );
-        let backup = backup?;
-        let target = TargetAccount::fetch(connection).await?;
-        let mut plan = plan_stream(&target, &backup, options).await?;
-        check_target(&target, &backup, options, &mut plan).await?;
+        let (backup, mut plan) = planned?;
         if plan.sends_messages() {
             plan.warn_about_publisher(published.as_deref());
         }

@@ -9,18 +9,19 @@ use lifeboat_wait::{Probe, until};
 
 use super::count::Census;
 use super::relatives::{Family, Relative};
-use super::request::{Relatives, TallyRequest};
+use super::request::{Relatives, SavedSource, TallyRequest};
 use super::result::{Count, SourceKind, Tally};
 use super::source::Source;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::snapshot_limit;
 use crate::backup::save::backup_stream::take_snapshot;
+use crate::backup::slots::Slots;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::offline::Staging;
+use lifeboat_archive::internal::offline::{BackupFiles, Staging};
 
 /// How long a restored copy gets to catch up with its upstreams.
 const COPY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -30,6 +31,8 @@ pub struct AccountTally<'a> {
     connection: &'a Connection,
     /// Listed by the first tally that needs them.
     streams: tokio::sync::OnceCell<Vec<StreamInfo>>,
+    /// A tally keeps a snapshot on disk, so large streams take turns.
+    slots: Slots,
 }
 
 struct Sources<'a> {
@@ -46,7 +49,13 @@ impl<'a> AccountTally<'a> {
         Self {
             connection,
             streams: tokio::sync::OnceCell::new(),
+            slots: Slots::of_one_job(connection.round_trip()),
         }
+    }
+
+    /// Returns how many streams it can count at the same time, if they are small.
+    pub fn capacity(&self) -> usize {
+        self.slots.count()
     }
 
     /// Compares a stream with its sources.
@@ -69,6 +78,11 @@ impl<'a> AccountTally<'a> {
         let stream = request.stream;
         let info = self.connection.leader_info(stream).await;
         let info = info.map_err(BackupError::request(format!("reading stream {stream}")))?;
+        let saved_bytes = request.sources.iter().map(archive_bytes);
+        let _slots = self
+            .slots
+            .take(saved_bytes.fold(info.state.bytes, u64::max))
+            .await;
         let staging = Staging::create_scratch(request.work_directory)?;
         let mut sources = Sources {
             connection: self.connection,
@@ -303,6 +317,13 @@ impl Sources<'_> {
             ..tally.await??
         })
     }
+}
+
+/// A source that can't be opened is reported when it is read.
+fn archive_bytes(source: &SavedSource) -> u64 {
+    let files = BackupFiles::open(&source.directory).ok();
+    let file = files.and_then(|files| files.archive_path.metadata().ok());
+    file.map_or(0, |file| file.len())
 }
 
 /// A later step can replace a mirror, so the snapshot with its messages has to last.
