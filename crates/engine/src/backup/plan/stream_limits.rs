@@ -57,7 +57,12 @@ impl RestorePlan {
                 "the account requires a size limit for every stream; use --set max_bytes=SIZE",
             ));
         }
-        let count = self.consumers.len() as u64;
+        // Servers do not count the consumers that they create for mirrors and sources.
+        let limited = self
+            .consumers
+            .iter()
+            .filter(|consumer| !consumer.is_sourcing());
+        let count = limited.count() as u64;
         let is_exceeded = |limit: &u64| (1..count).contains(limit);
         let account_limit = u64::try_from(usage.limits.max_consumers).ok();
         if let Some(limit) = account_limit.filter(is_exceeded) {
