@@ -120,7 +120,7 @@ def main() -> None:
     context = json.loads((contexts / f"{arguments.context}.json").read_text())
     connection = Connection(context)
     if arguments.command == "backup":
-        arguments.directory.mkdir()
+        arguments.directory.mkdir(exist_ok=True)
         for stream in connection.request("$JS.API.STREAM.NAMES")["streams"]:
             save_stream(connection, arguments.directory / f"{stream}.s2")
     else:

@@ -1,6 +1,6 @@
 """The commands that are timed, in their order. Each leaves what the next one needs.
 
-`b` is a backup of the account from before, and `repo` a repository. `out` is unused.
+`b` is a backup of the account from before, and `repo` a repository. `out` is empty.
 """
 
 from __future__ import annotations
@@ -65,10 +65,8 @@ WORKLOADS = [
             Job("cat b/S0"),
             Job("convert b/S0 out --to block"),
             Job("extract b/S0 out"),
-            Job("salvage b/S0 --output out"),
-            Job(
-                "restore consumer S0 worker --backup b LOGIN", accounts.delete_consumer
-            ),
+            Job("salvage b/S0 --out out"),
+            Job("restore consumer b/S0 worker LOGIN", accounts.delete_consumer),
             Job("republish b/S0 LOGIN", purge_streams, f"{PUBLISH} b/S0 LOGIN"),
             Job("republish b/S0 --from 3 --to 3 --no-tally LOGIN"),
         ],
@@ -80,7 +78,7 @@ WORKLOADS = [
             *TRANSFERS,
             Job("backup system out SYSTEM LOGIN", baseline=SAVE_CHUNKS),
             Job("config save out LOGIN"),
-            Job("drill init out LOGIN"),
+            Job("drill init out/drills LOGIN"),
             Job(
                 "config apply files LOGIN",
                 delete_streams,

@@ -66,11 +66,12 @@ class Bench:
         await self.run("lifeboat config save files LOGIN")
 
     async def measure(self, job: Job, command: str, place: str) -> Cost:
-        costs = []
+        costs, output = [], self.servers.directory / "out"
         for _ in range(self.rounds):
             await job.damage(self.account)
+            output.mkdir()
             costs.append(await self.run(command, place))
-            shutil.rmtree(self.servers.directory / "out", ignore_errors=True)
+            shutil.rmtree(output)
         seconds = statistics.median(cost.seconds for cost in costs)
         return Cost(seconds, max(cost.peak_mib for cost in costs))
 
