@@ -254,7 +254,7 @@ pub(crate) struct DrillMatrix {
     /// Continue an interrupted matrix: runs in that directory are not repeated
     #[arg(long)]
     pub resume: bool,
-    /// Run only what a track record lacks, and add the runs to it
+    /// Run only what a file of recorded results lacks, and add the runs to it
     ///
     /// Its runs of the same drill and binary count towards --repeat. A missing file is created. An interrupted matrix is
     /// added when it is complete.

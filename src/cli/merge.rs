@@ -30,7 +30,7 @@ pub(crate) struct Merge {
     /// Write matrix.json, matrix.md and junit.xml to this directory
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Add the runs to a track record; a missing file is created
+    /// Add the runs to a file of recorded results; a missing file is created
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
     #[command(flatten)]

@@ -7,6 +7,7 @@ mod config_files;
 mod connect;
 mod drill;
 mod explore;
+mod help;
 mod lab;
 mod lab_help;
 mod logins;
@@ -82,7 +83,8 @@ Lifeboat tests on real servers whether you can recover NATS JetStream after a
 failure, and carries out the recovery. It answers four questions:
 
 Is my service safe?
-    one test in Python, Go or Rust; see docs/embed/service.md
+    lifeboat drill service --run 'node worker.js' --definitions streams.json \\
+        --send 'orders.new={\"order\": \"{id}\"}' --work ./list-done-orders.sh
 
 Does our runbook work?
     lifeboat drill init drills --context prod
@@ -92,13 +94,14 @@ May we upgrade?
     lifeboat qualify --to 2.15.1 --context prod
 
 How do we recover?
+    lifeboat backup account /backups/monday --context prod
     lifeboat triage --apply --sys-context sys --context prod --backups /backups";
 
 const WITHOUT_SERVERS: &str = "\
 To try it without servers of your own, kill one with its disk, and restore the stream:
     lifeboat drill run r1-restored-from-backup
 
-`lifeboat --help` lists all commands, also those that take and test backups.";
+`lifeboat --help` lists all commands.";
 
 /// What the program prints without a command.
 pub(crate) fn first_steps() -> String {
@@ -128,9 +131,11 @@ impl Cli {
         // Scripts and compose files often set empty variables.
         let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
         let command = ignore_variables(<Self as CommandFactory>::command(), &is_empty);
-        let matches = command.try_get_matches().unwrap_or_else(|error| {
-            qualify::suggest_qualify(system::suggest_one_account(error)).exit()
-        });
+        let matches = help::shorten(command)
+            .try_get_matches()
+            .unwrap_or_else(|error| {
+                qualify::suggest_qualify(system::suggest_one_account(error)).exit()
+            });
         notes::print(&matches);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
@@ -187,7 +192,7 @@ pub(crate) enum Command {
   lifeboat triage --sys-context sys --context shop --backups /backups
   lifeboat triage --apply --sys-context sys --context shop --repo /backups/repo")]
     Triage(Box<Triage>),
-    /// Record that what streams lack of their backups was deleted on purpose
+    /// Record that lost messages, streams or consumers were deleted on purpose
     ///
     /// Pass the logins and the backups of your audit or triage. Later ones then report only later losses. It closes the incidents
     /// in each --repo, writes .lifeboat-confirmed.json to each --backups, and deletes nothing.
@@ -199,6 +204,8 @@ pub(crate) enum Command {
     /// They keep their subjects, headers and order, and get new sequences and times. A repeated run adds nothing twice, unless the
     /// stream has removed a message again. It removes no message that the stream has, and a key that has a newer value keeps it. A counter
     /// gets its saved total as one increment.
+    ///
+    /// Use it if consumers shall get the messages again, or writes must not pause. To undo a loss, `triage --apply` is the usual way.
     #[command(after_help = with_examples(&["lifeboat republish /backups/monday/ORDERS --subject 'orders.eu.>' --context prod --dry-run"]))]
     Republish(Box<Republish>),
     /// Save and apply the configurations of streams and consumers as files
@@ -208,7 +215,7 @@ pub(crate) enum Command {
     Info(Info),
     /// Verify every byte of a backup, without a server
     ///
-    /// The result is sound, incomplete (the stream had more) or damaged. A sound backup can still be the wrong one:
+    /// The result is `sound` (intact), `incomplete` (the stream had more) or `damaged`. An intact backup can still be the wrong one:
     /// `restore test` shows whether it can be restored and used.
     Verify(Verify),
     /// Print the messages of a backup or a restore point as JSON lines
@@ -294,6 +301,6 @@ mod tests {
 
     #[test]
     fn the_command_line_is_consistent() {
-        super::Cli::command().debug_assert();
+        super::help::shorten(super::Cli::command()).debug_assert();
     }
 }

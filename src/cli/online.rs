@@ -273,7 +273,7 @@ pub(crate) struct RestoreArgs {
     pub if_exists: String,
     /// With --if-exists replace, keep the settings, messages and consumers of the existing stream, and add what it lacks
     ///
-    /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had begun again. Its
+    /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had started again from sequence 1. Its
     /// consumers receive every restored message that they had not acknowledged at the backup, so they can repeat work. What does not fit is left out, with exit code 12.
     #[arg(long)]
     pub keep_newer: bool,

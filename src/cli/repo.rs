@@ -121,7 +121,7 @@ pub(crate) struct RepoPrune {
     /// Close the incidents of streams with matching names; can be repeated
     ///
     /// Restores then use the newest point again, and --keep removes the point before the incident like any other. The points
-    /// that are held before undecided removals of these streams are released too.
+    /// that are kept because a removal in these streams is unexplained are released too.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     pub forget: Vec<glob::Pattern>,
     #[command(flatten)]

@@ -77,7 +77,7 @@ pub(crate) struct RestoreTestArgs {
     /// Measured from reading the first stream until all streams are restored and compared.
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub max_recovery_time: Option<Duration>,
-    /// Number of streams to prepare and compare in parallel, or twice as many small ones; they are sent one at a time
+    /// Number of streams to restore in parallel
     #[arg(long, short, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=64))]
     pub jobs: u8,
     #[command(flatten)]

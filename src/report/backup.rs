@@ -94,7 +94,11 @@ pub(super) fn result_text(result: VerifyResult) -> &'static str {
 }
 
 pub(super) fn sealed_text(sealed: bool) -> &'static str {
-    if sealed { "sealed" } else { "not sealed" }
+    if sealed {
+        "with a manifest"
+    } else {
+        "without a manifest"
+    }
 }
 
 fn compression_text(compression: Compression) -> &'static str {
@@ -172,7 +176,7 @@ fn overview(info: &BackupInfo) -> Table {
         (Some(time), true) => format!("yes, taken at {time}"),
         _ => String::from("no: without a manifest, the backup can be incomplete"),
     };
-    row("sealed", sealed);
+    row("manifest", sealed);
     if info.replaced {
         let origin = "created automatically by `--if-exists replace`";
         row("origin", origin.to_owned());

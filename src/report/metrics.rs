@@ -231,7 +231,7 @@ impl AuditReport<'_> {
         let lag = metrics.numbers("replica_lag_operations", help);
         let help = "Time since the leader last heard from the replica";
         let last_seen = metrics.seconds("replica_last_seen", help);
-        let help = "Age of the newest sealed backup of the stream";
+        let help = "Age of the newest backup of the stream that has a manifest";
         let age = metrics.seconds("backup_age", help);
         let help = "Messages that were published since that backup";
         let since = metrics.numbers("messages_since_backup", help);

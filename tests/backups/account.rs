@@ -107,7 +107,7 @@ async fn backs_up_every_stream(#[case] version: &str, #[case] nodes: usize) {
     // The offline commands recognize an account backup.
     let path = target.to_str().unwrap();
     let called = context.call_offline(&["verify", path]).expect_code(0);
-    let result = format!("sound: 5 streams in {path}; sealed");
+    let result = format!("sound: 5 streams in {path}; with a manifest");
     assert_eq!(called.stdout.lines().next(), Some(&*result));
     let called = context.call_offline(&["info", path]).expect_code(0);
     assert!(called.stdout.contains("MIRROR"), "{}", called.stdout);
@@ -377,7 +377,7 @@ async fn verify_reports_missing_replaced_and_unknown_files() {
     for part in [
         "notes.txt",
         "lifeboat-account.json is missing",
-        "not sealed",
+        "without a manifest",
     ] {
         assert!(called.stdout.contains(part), "{part}: {}", called.stdout);
     }

@@ -70,13 +70,13 @@ async fn empty_streams_are_reported_or_replaced_and_the_others_stay() {
             .filter(|line| line.starts_with("incomplete")),
     );
     assert!(
-        matches!(*reports, [begun, empty] if begun.contains("BEGUN: it exists, but has begun again") && empty.contains("EMPTY: it exists, but is empty")),
+        matches!(*reports, [begun, empty] if begun.contains("BEGUN: it exists, but has started again") && empty.contains("EMPTY: it exists, but is empty")),
         "{skipped}"
     );
 
     let replaced = restore(&["--replace-empty"]).expect_code(12).stderr;
     assert!(
-        replaced.contains("BEGUN: it exists, but has begun again")
+        replaced.contains("BEGUN: it exists, but has started again")
             && replaced.contains("HEALTHY (22 messages)"),
         "{replaced}"
     );

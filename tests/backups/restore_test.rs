@@ -147,7 +147,7 @@ async fn backup_without_a_manifest_is_tested() {
     assert_eq!(restore_test["server"], "2.15.1");
     expect(&restore_test, "fresh", "pass", "");
     let sample = stream(&restore_test, STREAM);
-    expect(sample, "sound", "pass", "not sealed");
+    expect(sample, "sound", "pass", "without a manifest");
     expect(sample, "complete", "pass", "without a manifest");
     let restore_test = run(&lifeboat, &backup, &["--max-age", "1ms"], 10);
     expect(&restore_test, "fresh", "fail", "limit");

@@ -1,5 +1,8 @@
 //! The command line without servers: help, lists, errors and exit codes.
 
+use clap::CommandFactory as _;
+use lifeboat::internal::cli::Cli;
+
 use crate::support::{Called, Lifeboat};
 
 const SCENARIO: &str = include_str!("../../scenarios/core/r3-follower-replaced.toml");
@@ -43,6 +46,37 @@ fn every_command_has_a_help_text() {
         .expect_code(0)
         .stdout;
     assert!(help.contains("Kill a server with SIGKILL"), "{help}");
+}
+
+#[test]
+fn help_fits_two_screens_and_names_every_option() {
+    let (lifeboat, mut commands) = (Lifeboat::new(), vec![(Vec::new(), Cli::command())]);
+    while let Some((path, command)) = commands.pop() {
+        let words = path.iter().map(String::as_str).chain(["--help"]);
+        let help = lifeboat
+            .call(&words.collect::<Vec<_>>())
+            .expect_code(0)
+            .stdout;
+        assert!(help.lines().count() <= 100, "{help}");
+        let shown = command
+            .get_arguments()
+            .filter(|option| !option.is_hide_set());
+        for name in shown.filter_map(clap::Arg::get_long) {
+            assert!(help.contains(&format!("--{name}")), "{name}: {help}");
+        }
+        // The steps of a lab are generated alike.
+        let limit = if path == ["lab"] { 10 } else { usize::MAX };
+        for below in command.get_subcommands().take(limit) {
+            let path = [&path[..], &[below.get_name().to_owned()]].concat();
+            commands.push((path, below.clone()));
+        }
+    }
+    let details = lifeboat.call(&["help", "restore", "test"]).expect_code(0);
+    assert!(
+        details
+            .stdout
+            .contains("Private key of the client certificate")
+    );
 }
 
 #[test]

@@ -33,5 +33,8 @@ fn history_of_a_real_drill_is_thinned_and_has_the_same_result() {
     assert!(thinned.omitted_events > 0);
     assert_eq!(thinned.events.len() + thinned.omitted_events, whole.len());
     let metrics = thinned.check(&rules).report.metrics;
-    assert_eq!(metrics.acknowledged, check(&rules, &whole).metrics.acknowledged);
+    assert_eq!(
+        metrics.acknowledged,
+        check(&rules, &whole).metrics.acknowledged
+    );
 }

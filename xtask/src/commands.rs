@@ -30,8 +30,12 @@ pub(crate) fn page() -> String {
 
 /// Replaces the options of `connection` by a link, and removes the exit codes, in a command and all below it.
 fn without_repeats(command: Command, connection: &Command, exit_codes: &str) -> Command {
+    // Commands for all accounts have only a few of them, which they list themselves.
+    let has_all = (connection.get_arguments())
+        .all(|shared| (command.get_arguments()).any(|own| own.get_id() == shared.get_id()));
     let is_shared = |argument: &Arg| {
-        argument.get_help_heading() == Some("Connection")
+        has_all
+            && argument.get_help_heading() == Some("Connection")
             && (connection.get_arguments()).any(|shared| shared.get_id() == argument.get_id())
     };
     let mut help = after_help(&command).replace(exit_codes, "");

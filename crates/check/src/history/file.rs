@@ -20,7 +20,7 @@ use crate::compat::history::parse_event;
 use crate::format::check_format_up_to;
 use lifeboat_archive::internal::files;
 
-/// The newest format of histories. `docs/reference/formats.md` says what each one has added.
+/// The newest format of histories. `CONTRIBUTING.md` says what each one has added.
 const FORMAT: u64 = 7;
 /// Frequent events are written in batches of this size.
 const BUFFER_BYTES: usize = 256 << 10;

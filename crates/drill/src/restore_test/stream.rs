@@ -116,7 +116,7 @@ async fn restore_backup(
     restore_test.last_sequence = backup.scan.last_sequence;
     restore_test.checks.push(sound(backup));
     if !backup.sealed {
-        let note = "the backup is not sealed, so it may lack messages of the stream";
+        let note = "the backup has no manifest, so it may lack messages of the stream";
         restore_test.notes.push(String::from(note));
     }
     let options = RestoreOptions {
@@ -203,9 +203,9 @@ fn overrides(
 
 fn sound(backup: &StreamBackup) -> Check {
     let sealed = if backup.sealed {
-        "sealed"
+        "with a manifest"
     } else {
-        "not sealed"
+        "without a manifest"
     };
     let detail = format!(
         "{} up to sequence {}, all checksums are correct; {sealed}",

@@ -119,7 +119,7 @@ impl StreamCheck<'_> {
     fn newest_backup(&self) -> String {
         match self.coverage {
             BackupCoverage::NotSearched => String::from("backups were not checked"),
-            BackupCoverage::None => String::from("no sealed backup"),
+            BackupCoverage::None => String::from("no backup with a manifest"),
             BackupCoverage::Fresh(backup) => self.backup_age(backup),
             BackupCoverage::Stale(backup) => {
                 format!("{}, which is too old", self.backup_age(backup))
@@ -324,7 +324,7 @@ impl StreamCheck<'_> {
         match self.coverage {
             BackupCoverage::NotSearched => return,
             BackupCoverage::None => {
-                let detail = String::from("no sealed backup was found");
+                let detail = String::from("no backup with a manifest was found");
                 self.report(Warning, Kind::BackupMissing, None, detail);
             }
             BackupCoverage::Fresh(_) => {}

@@ -197,12 +197,12 @@ impl Search {
         };
         let stream = files.stream().map(str::to_owned);
         let Some(manifest) = &files.manifest else {
-            let reason = "the backup is not sealed, so it may be incomplete";
+            let reason = "the backup has no manifest, so it may be incomplete";
             return self.reject(path, stream, Kind::BackupUnsealed, &reason);
         };
         let stream = Some(manifest.stream.clone());
         if !manifest.proves_completeness() {
-            let reason = "the backup was converted from one that was not sealed";
+            let reason = "the backup was converted from one without a manifest";
             return self.reject(path, stream, Kind::BackupUnsealed, &reason);
         }
         if manifest.replaced {
@@ -252,7 +252,7 @@ fn check_archive_size(layout: &BackupLayout, manifest: &Manifest) -> Option<Stri
     match fs::metadata(&archive) {
         Err(error) => Some(format!("archive {name}: {error}")),
         Ok(metadata) if metadata.len() != manifest.archive_bytes => Some(format!(
-            "archive {name} has {} bytes, but was sealed with {}",
+            "archive {name} has {} bytes, but its manifest lists {}",
             metadata.len(),
             manifest.archive_bytes
         )),

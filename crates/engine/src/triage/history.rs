@@ -197,7 +197,7 @@ impl Stream<'_> {
                 format!("{}; {place} has {saved}", loss.summary())
             } else {
                 format!(
-                    "{}it has begun again: {place} has {saved} from before, and the later {} has {}",
+                    "{}it has started again from sequence 1: {place} has {saved} from before, and the later {} has {}",
                     self.describe_empty_server(seen),
                     self.place(newest),
                     newest.messages,

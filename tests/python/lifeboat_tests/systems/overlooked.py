@@ -232,4 +232,4 @@ async def purge_before_a_later_backup_names_the_earlier_one(path: Path) -> None:
             await place.back_up()
             result = await servers.run(f"lifeboat triage {place.options}")
             result.expect(11, "16 messages")
-            assert "has begun again" not in result.stdout, result
+            assert "has started again" not in result.stdout, result

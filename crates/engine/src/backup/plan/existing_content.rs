@@ -82,7 +82,7 @@ pub(super) fn describe_kept(stream: &StreamInfo, saved: SavedContent) -> Option<
             "it exists, but is empty, and its backup has {messages}; use `restore account --replace-empty`, or replace this stream"
         )),
         ExistingContent::BegunAgain => Some(format!(
-            "it exists, but has begun again without the {messages} of its backup; --if-exists replace for this stream saves its \
+            "it exists, but has started again from sequence 1, without the {messages} of its backup; --if-exists replace for this stream saves its \
              new messages, and restores the old ones"
         )),
         ExistingContent::Behind => Some(format!(

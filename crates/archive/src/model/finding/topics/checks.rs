@@ -38,21 +38,21 @@ topics! {
     MEMORY_CONSUMER: Loss = "memory-consumer";
     /// A consumer that does not respond.
     CONSUMER_UNREACHABLE: Loss = "consumer-unreachable";
-    /// A stream without a sealed backup.
+    /// A stream without a backup that has a manifest.
     BACKUP_MISSING: Loss = "backup-missing";
-    /// A stream whose newest sealed backup is older than `--max-age`. By default, that is a week, if the stream has newer messages.
+    /// A stream whose newest backup with a manifest is older than `--max-age`. By default, that is a week, if the stream has newer messages.
     BACKUP_STALE: Loss = "backup-stale";
     /// A backup whose last sequence is higher than that of its stream.
     BACKUP_AHEAD: Loss = "backup-ahead";
     /// A backup of an earlier stream with the same name, which was deleted.
     BACKUP_OF_EARLIER_STREAM: Loss = "backup-of-earlier-stream";
-    /// A sealed backup that does not contain everything the stream had.
+    /// A backup with a manifest that does not contain everything the stream had.
     BACKUP_INCOMPLETE: Loss = "backup-incomplete";
-    /// A backup without a seal, so it may be incomplete.
+    /// A backup without a manifest, so it may be incomplete.
     BACKUP_UNSEALED: Loss = "backup-unsealed";
     /// A backup that was interrupted or is in progress.
     BACKUP_UNFINISHED: Loss = "backup-unfinished";
-    /// A sealed backup that was changed or cannot be read.
+    /// A backup with a manifest that was changed or cannot be read.
     BACKUP_UNUSABLE: Loss = "backup-unusable";
     /// A backup that a restore created automatically before it replaced the stream.
     BACKUP_REPLACED: Loss = "backup-replaced";
@@ -104,10 +104,10 @@ topics! {
     UNREAD_MESSAGES: Unchecked = "unread-messages";
     /// Backups whose archives a triage has not read within its time limit.
     UNREAD_BACKUPS: Unchecked = "unread-backups";
-    /// A bucket or a copy of which a triage has compared only a sample, although servers have restarted since the newest backup.
+    /// A bucket, mirror or source of which a triage has compared only a sample, although servers have restarted since the newest backup.
     SAMPLED: Unchecked = "sampled";
     /// An open incident of which a triage can't tell whether its messages are back.
     UNCHECKED_INCIDENT: Unchecked = "unchecked-incident";
-    /// A repaired stream that the tally of a recovery has left out.
+    /// A repaired stream that the final count of a recovery has left out.
     UNCOUNTED: Unchecked = "uncounted";
 }
