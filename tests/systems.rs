@@ -324,6 +324,7 @@ fn the_first_formats_open(#[case] sample: &str) {
 
 cases! {
     queues:
+    consumer_of_a_source_does_not_count_towards_the_limit,
     restored_mirror_of_a_bucket_may_replace_all_values,
     salvage_takes_no_position_from_an_older_backup,
     #[ignore = "slow"]

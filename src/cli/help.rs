@@ -76,7 +76,7 @@ fn summarize(command: Command) -> Command {
         .get_long_about()
         .filter(|_| !command.has_subcommands())
     {
-        let description = textwrap::fill(&description.to_string(), WIDTH);
+        let description = textwrap::fill(&description.to_string(), wrapping());
         // A description can have braces, so it is no part of the template.
         command = command
             .before_help(description)
@@ -95,10 +95,7 @@ fn summarize(command: Command) -> Command {
         .get_after_help()
         .map(ToString::to_string)
         .unwrap_or_default();
-    let options = textwrap::Options::new(WIDTH)
-        .initial_indent("  ")
-        .subsequent_indent("  ")
-        .word_splitter(textwrap::WordSplitter::NoHyphenation);
+    let options = wrapping().initial_indent("  ").subsequent_indent("  ");
     let names = textwrap::fill(&names.join(", "), options);
     let summary = format!("Further options to connect:\n{names}\n\n{ending}");
     command
@@ -108,6 +105,11 @@ fn summarize(command: Command) -> Command {
             true => argument.hide_short_help(true),
             false => argument,
         })
+}
+
+/// Never breaks the name of an option at a hyphen.
+fn wrapping() -> textwrap::Options<'static> {
+    textwrap::Options::new(WIDTH).word_splitter(textwrap::WordSplitter::NoHyphenation)
 }
 
 fn is_rare(argument: &Arg) -> bool {

@@ -1,6 +1,6 @@
 //! Measures what power failures cost with each `sync_interval`, and what each one costs in throughput. It needs root.
 //!
-//! `cargo bench --bench power -- [losses|throughput] [VERSION...]` prints the tables of `docs/drill/power.md`.
+//! `cargo bench --bench power -- [losses|throughput] [VERSION...]` prints one table for each. `docs/evidence/performance.md` has the losses.
 
 mod client;
 

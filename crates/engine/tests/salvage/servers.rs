@@ -60,7 +60,7 @@ async fn what_a_server_has_dropped_is_reported_and_taken_from_a_backup() {
 }
 
 #[tokio::test]
-#[ignore = "slow: a comparison for docs/understand/salvage.md"]
+#[ignore = "slow: a comparison for docs/evidence/performance.md"]
 async fn nightly_salvage_saves_what_a_server_keeps_and_more() {
     let early = 1 << 20;
     let cases = [

@@ -7,6 +7,7 @@ import re
 import shutil
 from pathlib import Path
 
+from lifeboat_tests.advice.fixtures import SHOP, add_worker, shop_servers, start
 from lifeboat_tests.systems.advice import cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import follow_triage
@@ -466,3 +467,18 @@ async def copy_hides_no_purge_of_the_jobs_of_a_worker(path: Path) -> None:
         await servers.expect(0, f"restore system b {servers.logins()}")
         await (await servers.login("shop")).api("STREAM.PURGE.JOBS")
         await servers.expect(11, f"triage --backups b {servers.logins()}", "lost 10")
+
+
+async def consumer_of_a_source_does_not_count_towards_the_limit(path: Path) -> None:
+    async with shop_servers(path, "2.15.1") as servers:
+        shop = await start(servers)
+        await shop.create("JOBS", retention="workqueue", max_consumers=1)
+        await add_worker(shop, "JOBS", filter_subject="JOBS.own")
+        await shop.create("ALL", sources=[{"name": "JOBS"}])
+        await shop.wait_for("ALL", await shop.publish("JOBS", 2))
+        await servers.expect(0, f"backup account b {SHOP}")
+        for stream in ("ALL", "JOBS"):
+            await shop.api(f"STREAM.DELETE.{stream}")
+
+        await servers.expect(0, f"restore account b {SHOP}")
+        assert await shop.api("CONSUMER.INFO.JOBS.worker")
