@@ -529,6 +529,11 @@ cases! {
 cases! {
     distant:
     events_continue_in_order_after_a_lost_connection,
+    stream_that_fills_up_gets_a_prefix,
+    #[ignore = "slow"]
+    chunks_of_a_killed_run_make_room_for_the_next,
+    #[ignore = "slow"]
+    key_that_a_client_writes_meanwhile_is_no_loss,
     one_message_among_many_takes_few_requests,
     #[ignore = "slow"]
     many_keys_return_with_their_history,

@@ -63,6 +63,7 @@ pub(crate) use restore_job::{Stop, run_until};
 pub(crate) use restore_marker::has_marker;
 pub(crate) use save::backup_account::back_up_accounts;
 pub(crate) use save::backup_stream::now;
+pub(crate) use slots::Slots;
 pub(crate) use subject_guard::{
     is_withdrawn, placeholder_of, restore_subjects, withdrawn_subjects,
 };

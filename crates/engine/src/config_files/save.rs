@@ -12,9 +12,9 @@ use super::error::{ConfigFilesError, Result};
 use super::file::{consumer_file, stream_file, write};
 use super::saved_positions::{Positions, write_positions};
 use super::witnesses::Evidence;
-use crate::backup::{BackupError, Progress};
+use crate::backup::{BackupError, BackupSummary, Progress, Slots};
 use crate::jetstream::{
-    AccountTotals, Connection, ConsumerInfo, ConsumerList, Load, RequestError, StreamInfo,
+    AccountTotals, Connection, ConsumerInfo, ConsumerList, Load, Pipeline, RequestError, StreamInfo,
 };
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
@@ -122,8 +122,8 @@ pub async fn save(
             .await;
         write_positions(staging.path(), &positions)?;
     }
-    for (info, _) in streams.iter().filter(|_| options.data) {
-        let saving = summary.add_data(connection, info, staging.path(), target, &progress);
+    if options.data {
+        let saving = summary.add_data(connection, &streams, staging.path(), target, &progress);
         saving.await?;
     }
     summary.check_stream_count(connection, totals, &all).await?;
@@ -283,25 +283,43 @@ impl SaveSummary {
         }
     }
 
-    /// Saves the data of a stream. Records a stream whose data cannot be saved.
+    /// Saves the data of the streams: one large one at a time, or several small ones.
     async fn add_data(
         &mut self,
         connection: &Connection,
-        stream: &StreamInfo,
+        streams: &[StreamRecord],
         directory: &Path,
         target: &Path,
         progress: &Arc<dyn Progress>,
     ) -> Result<()> {
-        let name = stream.name();
-        if stream.settings().is_in_memory() {
-            self.add(
-                topics::DATA_NOT_SAVED,
-                name,
-                format!("the messages of stream {name} are not saved: it uses memory storage"),
-            );
-            return Ok(());
+        let slots = &Slots::of_one_job(connection.round_trip());
+        let mut savings = Pipeline::new(slots.count());
+        for (info, _) in streams {
+            let name = info.name();
+            if info.settings().is_in_memory() {
+                let text =
+                    format!("the messages of stream {name} are not saved: it uses memory storage");
+                self.add(topics::DATA_NOT_SAVED, name, text);
+                continue;
+            }
+            savings.push(0, async move {
+                let _slots = slots.take(info.state.bytes).await;
+                (
+                    name,
+                    save_data(connection, name, directory, target, progress).await,
+                )
+            });
         }
-        match save_data(connection, name, directory, target, progress).await {
+        // After an error too, no thread may still write to the directory.
+        for (name, saved) in savings.collect().await {
+            self.record_data(name, saved)?;
+        }
+        Ok(())
+    }
+
+    /// Records the data of a stream, or that it cannot be saved.
+    fn record_data(&mut self, name: &str, saved: Result<(SavedData, BackupSummary)>) -> Result<()> {
+        match saved {
             Ok((data, backup)) => {
                 let findings = findings_of(&backup.missing, &backup.notes);
                 self.findings.extend(findings.about_stream(name));

@@ -84,6 +84,7 @@ pub(crate) use gather::Broadcast;
 pub(crate) use listing::UNSTARTED_STREAM;
 pub(crate) use messages::ReadAhead;
 pub(crate) use meta_group::MetaGroup;
+pub(crate) use name_lock::NameLock;
 pub(crate) use permissions::{chunk_subjects, draw_subject};
 pub(crate) use pipeline::{Load, Pipeline};
 pub(crate) use pull_consumer::RESETS_CONSUMERS_SINCE;

@@ -57,6 +57,26 @@ pub(crate) struct Pipeline<'a, T> {
     finished: BTreeMap<u64, T>,
 }
 
+/// The free part of a window.
+pub(crate) struct Room {
+    requests: usize,
+    pub(crate) bytes: u64,
+}
+
+impl Room {
+    /// Takes the place of a request, if it fits.
+    pub(crate) fn take(&mut self, bytes: u64) -> bool {
+        let fits = self.requests > 0 && bytes <= self.bytes;
+        if fits {
+            self.requests -= 1;
+            self.bytes -= bytes;
+        } else {
+            self.requests = 0;
+        }
+        fits
+    }
+}
+
 struct WaitingRequest<'a, T> {
     bytes: u64,
     future: BoxFuture<'a, T>,
@@ -128,9 +148,12 @@ impl<'a, T: Send + 'a> Pipeline<'a, T> {
         self.window.len() + self.waiting.len()
     }
 
-    /// Whether another request of this size would start at once. One that exceeds the window runs alone.
-    pub(crate) fn has_room(&self, bytes: u64) -> bool {
-        self.waiting.is_empty() && self.fits(bytes)
+    /// Returns what the window has left. A request that exceeds the whole window runs alone.
+    pub(crate) fn room(&self) -> Room {
+        Room {
+            requests: self.max_requests.saturating_sub(self.len()),
+            bytes: MIN_IN_FLIGHT.saturating_sub(self.bytes),
+        }
     }
 
     /// Drops the requests that have not started.

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start
+from nats.js.api import ObjectMeta, ObjectMetaOptions
+
+from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.link import Link, Traffic, add_distant_context
 from lifeboat_tests.systems.newer import VERSIONS
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.undone import objects
@@ -62,6 +65,68 @@ async def events_continue_in_order_after_a_lost_connection(path: Path) -> None:
         traffic = await measure(servers, link, "republish b")
         assert traffic.most_under_way > MANY, traffic
         assert await read(shop, "ORDERS") == events
+
+
+async def stream_that_fills_up_gets_a_prefix(path: Path) -> None:
+    """A client takes most of the room after the plan."""
+    events = [("F.a", str(number).ljust(number % 2 * 2000)) for number in range(1200)]
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await add_distant_context(servers, 0.05)
+        await shop.create("F", discard="new", max_bytes=1_500_000)
+        await publish(shop, events)
+        await servers.expect(0, f"backup stream F b {SHOP}")
+        await shop.api("STREAM.PURGE.F")
+
+        process = await servers.spawn(f"lifeboat republish b {DISTANT}")
+        while not (await shop.api("STREAM.INFO.F"))["state"]["messages"]:
+            assert process.returncode is None
+        await publish(shop, [("F.live", "x" * 300_000)])
+        assert await process.wait() != 0
+        await update(shop, "F", max_bytes=-1)
+        await servers.expect(0, f"republish b {DISTANT}")
+        assert [one for one in await read(shop, "F") if one[0] == "F.a"] == events
+
+
+async def chunks_of_a_killed_run_make_room_for_the_next(path: Path) -> None:
+    saved = {"small": b"x", "video": os.urandom(2_000_000)}
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        await add_distant_context(servers, 0.3)
+        store = await shop.client.jetstream().create_object_store("files")
+        await update(shop, "OBJ_files", max_bytes=2_400_000)
+        for name, data in saved.items():
+            options = ObjectMetaOptions(max_chunk_size=1000)
+            await store.put(name, data, ObjectMeta(name, options=options))
+        await servers.expect(0, f"backup stream OBJ_files b {SHOP}")
+        await asyncio.gather(*(store.delete(name) for name in saved))
+        await servers.expect(0, f"restore objects b small {SHOP}")
+
+        process = await servers.spawn(f"lifeboat restore objects b video {DISTANT}")
+        while (await shop.api("STREAM.INFO.OBJ_files"))["state"]["bytes"] < 450_000:
+            assert process.returncode is None
+        process.kill()
+        await until(lambda: servers.expect(0, f"restore objects b video {SHOP}"), 10)
+        assert await objects(shop) == saved
+
+
+async def key_that_a_client_writes_meanwhile_is_no_loss(path: Path) -> None:
+    async with shop_servers(path, VERSIONS[1]) as servers:
+        shop = await start(servers)
+        link = await add_distant_context(servers, 0.5)
+        bucket = await shop.client.jetstream().create_key_value(bucket="shop")
+        await bucket.put("cart", b"saved")
+        await servers.expect(0, f"backup stream KV_shop b {SHOP}")
+        await bucket.delete("cart")
+
+        async def write_first() -> None:
+            while b"HPUB $KV.shop.cart" not in link.last_request:
+                await asyncio.sleep(0.005)
+            await bucket.put("cart", b"later")
+
+        restore = servers.expect(0, f"restore keys b cart {DISTANT}", "1 written since")
+        await asyncio.gather(restore, write_first())
+        assert (await bucket.get("cart")).value == b"later"
 
 
 async def one_message_among_many_takes_few_requests(path: Path) -> None:
@@ -135,7 +200,7 @@ async def many_objects_return_whole(path: Path) -> None:
         await asyncio.gather(*(store.delete(name) for name in saved))
 
         traffic = await measure(servers, link, "restore objects b file7")
-        assert traffic.publishes < MANY, traffic
+        assert traffic.publishes < 25, traffic
         traffic = await measure(servers, link, "restore objects b '*'")
         assert traffic.most_under_way > MANY, traffic
         assert await objects(shop) == saved

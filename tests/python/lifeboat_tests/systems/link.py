@@ -38,6 +38,7 @@ class Link:
     def __init__(self, server_port: int, round_trip: float) -> None:
         self.server_port, self.delay = server_port, round_trip / 2
         self.traffic = Traffic()
+        self.last_request = b""
         # After this many publishes, the link breaks once.
         self.limit: int | None = None
 
@@ -71,6 +72,7 @@ class Link:
                 count = len(PUBLISH.findall(data)) if is_small else 0
                 traffic = self.traffic
                 traffic.publishes += count
+                self.last_request = data if count else self.last_request
                 if count and self.limit is not None and traffic.publishes > self.limit:
                     self.limit = None
                     packets.put_nowait(Packet(clock.time(), data[: len(data) // 2], 0))

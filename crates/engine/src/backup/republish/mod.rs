@@ -22,25 +22,29 @@ mod sender;
 mod situation;
 mod stored;
 mod summary;
+mod upload;
 mod values;
 
 use std::path::Path;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use tracing::debug;
 
 use self::publication::Choice;
 use self::publish::publish;
 use self::sender::{Sender, find_route};
 use self::situation::Situation;
+use self::upload::Upload;
 use super::Progress;
-use super::error::{BackupError, Result};
+use super::error::{BackupError, Result, check_name};
 use super::restore::replace::path_next_to;
 use super::restore_job::run_until;
 use super::save::backup_stream::back_up_replaced;
 use super::stream_backup::StreamBackup;
 use super::undo::refusal;
 use crate::jetstream::Connection;
+use lifeboat_archive::internal::model::continuity::StreamKind;
 use lifeboat_archive::internal::model::effects::Meaning;
 use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::mark_replaced;
@@ -65,12 +69,13 @@ pub fn republish<'a>(
         let stop = &stop.shared();
         progress.phase("reading", None);
         let backup = run_until(stop, StreamBackup::open(directory)).await?;
+        let upload = run_until(stop, prepare_upload(connection, &backup, options)).await?;
         let situation = run_until(stop, Situation::read(connection, &backup, options)).await?;
         let mut choice = match situation.model.meaning {
             Meaning::Events | Meaning::Jobs => events::choose(&situation),
             Meaning::Counters => counters::choose(&situation),
             Meaning::Keys => values::choose_keys(&situation),
-            Meaning::Objects => objects::choose(&situation),
+            Meaning::Objects => objects::choose(&situation, &upload),
         };
         plan::check(&situation, &mut choice)?;
         choice
@@ -100,6 +105,26 @@ pub fn republish<'a>(
         let sender = Sender::open(connection, &situation, route).await;
         publish(&sender, &backup, &choice, stop).await
     })
+}
+
+/// Makes room in an object store, in which an earlier run has left chunks.
+async fn prepare_upload(
+    connection: &Connection,
+    backup: &StreamBackup,
+    options: &RepublishOptions,
+) -> Result<Upload> {
+    let stream = options.stream.as_deref().unwrap_or(backup.stream());
+    check_name(stream)?;
+    if options.is_dry_run || StreamKind::of(stream) != StreamKind::ObjectStore {
+        return Ok(Upload::default());
+    }
+    let upload = Upload::begin(connection).await;
+    let upload = upload.map_err(BackupError::request("preparing the upload"))?;
+    // Leftovers only take room. The plan reports a stream that can't be read.
+    if let Err(error) = upload.purge_leftovers(connection, stream).await {
+        debug!(%error, "leftover chunks are not purged");
+    }
+    Ok(upload)
 }
 
 /// Backs the bucket up before a value or an object of a client is overwritten.

@@ -9,14 +9,12 @@ use super::entry::{Entry, Place};
 use super::publication::{Choice, Publication, Role};
 use super::situation::{Situation, Versions};
 use super::summary::ValueCounts;
+use super::upload::Upload;
 use super::values::{Decision, decide_undo, describe_unmatched};
 use crate::backup::undo::marked;
 use lifeboat_archive::internal::model::finding::topics;
 
-/// The length of the IDs that clients give to objects.
-const ID_LENGTH: usize = 22;
-
-pub(super) fn choose(situation: &Situation<'_>) -> Choice {
+pub(super) fn choose(situation: &Situation<'_>, run: &Upload) -> Choice {
     let mut choice = Choice::new(situation);
     let mut counts = ValueCounts::default();
     let shared_chunks = find_shared_chunks(&situation.live);
@@ -27,7 +25,7 @@ pub(super) fn choose(situation: &Situation<'_>) -> Choice {
             let replaced_chunks = current
                 .and_then(Entry::chunk_subject)
                 .filter(|chunks| !shared_chunks.contains(chunks));
-            let Some(upload) = upload_of(situation, object, replaced_chunks) else {
+            let Some(upload) = upload_of(situation, object, run.new_id(), replaced_chunks) else {
                 let name = object.object.as_ref().map_or("", |meta| &meta.name);
                 choice.summary.findings.add(
                     topics::INCOMPLETE_BACKUP,
@@ -104,6 +102,7 @@ fn decide<'a>(situation: &Situation<'_>, versions: &Versions<'a>) -> Decision<'a
 fn upload_of(
     situation: &Situation<'_>,
     object: &Entry,
+    id: String,
     replaced_chunks: Option<String>,
 ) -> Option<Vec<Publication>> {
     let meta = object
@@ -132,9 +131,6 @@ fn upload_of(
         return None;
     }
 
-    let id: String = std::iter::repeat_with(fastrand::alphanumeric)
-        .take(ID_LENGTH)
-        .collect();
     let subject = meta.chunk_subject_for(&id);
     let mut upload: Vec<_> = chunks
         .iter()

@@ -103,6 +103,10 @@ impl Publication {
         matches!(self.role, Role::Chunk | Role::Object { .. })
     }
 
+    pub(super) fn restores_deleted_key(&self) -> bool {
+        self.role == Role::Value && self.counted_as == Some(ValueChange::Restored)
+    }
+
     pub(super) fn replaced_chunks(&self) -> Option<&str> {
         match &self.role {
             Role::Object {

@@ -1,7 +1,10 @@
 //! Publishes the planned messages, with many in flight.
 //!
-//! The server gets them in order, through one connection. So after a lost connection, a kill or a full stream, it has a prefix of them,
-//! and the next run continues there. The window does not move past a message without an acknowledgement.
+//! The server gets them in order, through one connection. So after a lost connection or a kill, it has a prefix of them, and the next
+//! run continues there.
+//!
+//! Events go in bursts, and the next one waits for all acknowledgements. With a sliding window, a new leader would store the
+//! messages that follow those that its predecessor has dropped.
 
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -28,6 +31,8 @@ use lifeboat_archive::internal::{ArchiveError, Sequences, VisitStop};
 
 /// The number of messages that are read in advance.
 const MESSAGES_AHEAD: usize = 16;
+/// The usual size of the headers and the record of a message.
+const OVERHEAD_BYTES: usize = 128;
 
 /// Reads the payloads of the publications from the backup, in another thread.
 struct Payloads {
@@ -125,14 +130,14 @@ pub(super) async fn publish<'a>(
 }
 
 fn bytes_of(publication: &Publication) -> u64 {
-    (publication.subject.len() + publication.payload_bytes) as u64
+    (publication.subject.len() + publication.payload_bytes + OVERHEAD_BYTES) as u64
 }
 
 fn describe_failure(subject: &str, published: u64, overtaking: u64) -> String {
     let order = match overtaking {
         0 => String::new(),
         _ => format!(
-            ", which include {} of that subject",
+            ", which include {} that will stay ahead of it",
             count(overtaking, "later one")
         ),
     };
@@ -147,27 +152,52 @@ impl<'a> Run<'a> {
         self.halt.get_or_insert(reason);
     }
 
-    /// Sends publications until the window is full.
+    /// Sends as many publications as the window takes.
     async fn fill(&mut self, payloads: &mut Payloads) {
-        while self.halt.is_none()
-            && self.order.has_room()
+        let Some(first) = self.unsent.peek().copied().filter(|_| self.halt.is_none()) else {
+            return;
+        };
+        let mut room = self.pipeline.room();
+        if first.role == Role::Addition {
+            if self.pipeline.len() > 0 {
+                return;
+            }
+            match self.sender.safe_bytes().await {
+                Ok(bytes) => room.bytes = room.bytes.min(bytes),
+                Err(error) => return self.fail(first, error),
+            }
+        }
+
+        // Reading the backup can pause, so all payloads are there before the first one is sent.
+        let (mut jobs, mut taken) = (Vec::new(), self.pipeline.len());
+        while self.order.has_room()
             && let Some(publication) = self
                 .unsent
-                .next_if(|next| self.pipeline.has_room(bytes_of(next)))
+                .next_if(|next| room.take(bytes_of(next)) || taken == 0)
         {
+            taken += 1;
             let Some(payload) = payloads.of(publication).await else {
                 return self.halt(Halt::Unreadable);
             };
             if publication.role == Role::Chunk {
                 self.unnamed_chunks.insert(&publication.subject);
             }
-            if let Some(job) = self.order.add(Job {
+            jobs.extend(self.order.add(Job {
                 publication,
                 payload,
-            }) {
-                self.send(job);
-            }
+            }));
         }
+        for job in jobs {
+            self.send(job);
+        }
+    }
+
+    fn fail(&mut self, publication: &'a Publication, error: RequestError) {
+        self.halt(Halt::Failed {
+            subject: &publication.subject,
+            error,
+            overtaking: 0,
+        });
     }
 
     fn send(
@@ -203,11 +233,7 @@ impl<'a> Run<'a> {
         } = response;
         match outcome {
             Ok(outcome) => self.count(publication, outcome),
-            Err(error) => self.halt(Halt::Failed {
-                subject: &publication.subject,
-                error,
-                overtaking: 0,
-            }),
+            Err(error) => self.fail(publication, error),
         }
         if self.halt.is_none() {
             for job in self.order.finish(publication) {
@@ -242,17 +268,13 @@ impl<'a> Run<'a> {
         match outcome {
             Outcome::Stored => summary.published += 1,
             Outcome::Overtaken => summary.overtaken += 1,
+            Outcome::WrittenSince => summary.values.get_or_insert_default().written_since += 1,
             Outcome::Duplicate => summary.duplicates += 1,
             Outcome::Rejected => summary.rejected += 1,
         }
-        if let Some(Halt::Failed {
-            subject,
-            overtaking,
-            ..
-        }) = &mut self.halt
+        if let Some(Halt::Failed { overtaking, .. }) = &mut self.halt
             && outcome == Outcome::Stored
             && publication.role == Role::Addition
-            && *subject == publication.subject
         {
             *overtaking += 1;
         }

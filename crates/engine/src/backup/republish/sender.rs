@@ -12,6 +12,7 @@ use super::situation::Situation;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
 use crate::jetstream::{Acknowledgement, Connection, ExactPublisher, RequestError, Route};
+use lifeboat_archive::internal::model::effects::is_deletion;
 
 /// JetStream's error numbers for a subject whose last message is not the expected one.
 const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];
@@ -21,11 +22,15 @@ const DUPLICATE_IN_PROCESS: u32 = 10158;
 const BAD_REQUEST: u16 = 400;
 /// How often a condition is tried while consumers remove the last message of its subject.
 const MAX_ATTEMPTS: usize = 5;
+/// A burst takes one such share of the room of a stream, because clients publish meanwhile.
+const SHARES_OF_ROOM: u64 = 4;
 
 pub(super) struct Sender<'a> {
     pub(super) connection: &'a Connection,
     pub(super) stream: &'a str,
     pub(super) publisher: ExactPublisher<'a>,
+    /// The `max_bytes` of a stream that rejects messages when it is full.
+    max_bytes: Option<u64>,
     /// The last sequence of each subject that the plan or this sender has seen.
     last_sequences: Mutex<HashMap<&'a str, u64>>,
 }
@@ -34,6 +39,8 @@ pub(super) struct Sender<'a> {
 pub(super) enum Outcome {
     Stored,
     Overtaken,
+    /// A client has written the deleted key first, so it needs nothing.
+    WrittenSince,
     Duplicate,
     Rejected,
 }
@@ -73,8 +80,20 @@ impl<'a> Sender<'a> {
             connection,
             stream: situation.info.name(),
             publisher: connection.exact_publisher(route).await,
+            max_bytes: situation.info.config["max_bytes"]
+                .as_u64()
+                .filter(|bytes| *bytes > 0 && situation.model.rejects_when_full()),
             last_sequences,
         }
+    }
+
+    /// Returns how many bytes may be sent together. A full stream would store a small message after it has rejected a large one.
+    pub(super) async fn safe_bytes(&self) -> Result<u64, RequestError> {
+        let Some(max_bytes) = self.max_bytes else {
+            return Ok(u64::MAX);
+        };
+        let info = self.connection.leader_info(self.stream).await?;
+        Ok(max_bytes.saturating_sub(info.state.bytes) / SHARES_OF_ROOM)
     }
 
     /// `payload` is that of a saved message. Such a message is queued before the first wait, so the order of the calls holds.
@@ -128,13 +147,16 @@ impl<'a> Sender<'a> {
                 Err(error) => return Err(error),
             }
 
-            // A subject that has only lost messages has more room than planned. But a key was then deleted or has expired.
-            if publication.role != Role::Addition {
-                break;
-            }
             let last = Box::pin(self.connection.last_message(self.stream, subject)).await?;
+            let has_new_value = last
+                .as_ref()
+                .is_some_and(|last| last.sequence > expected && !is_deletion(&last.headers));
+            if has_new_value && publication.restores_deleted_key() {
+                return Ok(Outcome::WrittenSince);
+            }
+            // A subject that has only lost messages has more room than planned. But a key was then deleted or has expired.
             let last = last.map_or(0, |last| last.sequence);
-            if last > expected {
+            if last > expected || publication.role != Role::Addition {
                 break;
             }
             expected = last;
