@@ -99,6 +99,7 @@ fn documented_commands_are_valid() {
 #[test]
 fn examples_in_the_help_are_valid() {
     let help = fs::read_to_string(root().join("docs/reference/commands.md")).unwrap();
+    let help = help.replace("\\\n", " ");
     let lines = help.lines().filter(|line| line.starts_with("  "));
     let examples = Vec::from_iter(
         lines
