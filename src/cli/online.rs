@@ -128,6 +128,7 @@ pub(crate) enum Restore {
     ///
     /// The restore succeeds if every replica has every message and every durable consumer has its position. If
     /// it fails, the new stream is deleted. A restore that would harm other data is refused. --dry-run prints the plan.
+    /// After an interruption, repeat the command with --if-exists skip.
     #[command(after_help = with_examples(&["lifeboat restore stream /backups/monday/ORDERS --context prod --dry-run", "lifeboat restore stream ORDERS --repo /backups/repo --at last-good --if-exists replace --keep-newer --context prod"]))]
     Stream(Box<RestoreStream>),
     /// Restore the streams of an account backup, upstreams before their mirrors
@@ -271,7 +272,7 @@ pub(crate) struct RestoreArgs {
         value_parser = PossibleValuesParser::new(["fail", "skip", "replace"])
     )]
     pub if_exists: String,
-    /// With --if-exists replace, keep the settings, messages and consumers of the existing stream, and add what it lacks
+    /// With --if-exists replace, keep what the existing stream has, and add what it lacks; consumers can get finished messages again
     ///
     /// Its messages keep their subjects, headers, times and order, and their sequences unless the stream had started again from sequence 1. Its
     /// consumers receive every restored message that they had not acknowledged at the backup, so they can repeat work. What does not fit is left out, with exit code 12.

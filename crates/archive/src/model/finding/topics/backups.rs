@@ -3,7 +3,7 @@
 topics! {
     /// The backup lacks a stream, a consumer or messages that its source had.
     INCOMPLETE_BACKUP: Incomplete = "incomplete-backup";
-    /// The account has no stream, or a stream that `--include` names does not exist.
+    /// The account has no stream, or one of several streams that `--include` names does not exist.
     NO_STREAMS: Incomplete = "no-streams";
     /// Workers finished jobs faster than the backup could read them, so a job that they kept passing on can be missing.
     JOBS_IN_TRANSIT: Incomplete = "jobs-in-transit";
