@@ -26,20 +26,23 @@ async fn prepare(context: &TestContext) -> (String, Subscriber) {
 
 /// Checks that no other stream is restored, created or deleted during the restore of a stream.
 async fn expect_no_overlap(mut advisories: Subscriber) {
-    let (mut running, mut completed) = (None::<String>, 0);
-    while completed < STREAMS {
+    let (mut running, mut completed) = (None::<String>, Vec::new());
+    while completed.len() < STREAMS {
         let advisory = tokio::time::timeout(TIMEOUT, advisories.next()).await;
         let subject = advisory.unwrap().unwrap().subject;
         let mut words = subject.rsplit('.');
         let (stream, event) = (words.next().unwrap(), words.next().unwrap());
-        if ["RESTORE_CREATE", "CREATED", "DELETED"].contains(&event) {
+        // A stream announces its creation through its own queue, so that can follow the end of its restore.
+        let is_late = event == "CREATED" && completed.iter().any(|done| done == stream);
+        if ["RESTORE_CREATE", "CREATED", "DELETED"].contains(&event) && !is_late {
             let other = running.as_ref().filter(|running| *running != stream);
             assert_eq!(other, None, "{subject}");
         }
         if event == "RESTORE_CREATE" {
             running = Some(stream.to_owned());
         } else if event == "RESTORE_COMPLETE" {
-            (running, completed) = (None, completed + 1);
+            running = None;
+            completed.push(stream.to_owned());
         }
     }
 }
