@@ -28,6 +28,8 @@ const AFTERMATH: Duration = Duration::from_secs(1);
 const MAX_ORDERS: usize = 1000;
 /// After a fault, each connection of a pool can have to log in again, and such an order omits calls like the check of a connection.
 const MAX_POOL: usize = 10;
+/// How many orders in a row can make calls that the next one does not, as when a library prepares a statement or logs in.
+const MAX_MODEL_ORDERS: usize = 3;
 /// Each slow call outlasts `ack_wait`. No further one begins after this time.
 const SLOW_CALLS_TIME: Duration = Duration::from_secs(20);
 
@@ -134,24 +136,36 @@ impl Sweep<'_, '_> {
     async fn slow_some_calls(&self) -> Outcome<Option<&'static str>> {
         self.context.place_order(self.orders).await?;
         self.wait_for_work(Logins::Usual).await?;
-        let mut positions = self.app.faults().calls(|calls| calls.positions.clone());
+        let mut positions = self.calls_to_slow();
         if positions.is_empty() {
             return Ok(self.explain_silence());
         }
-        let last_write = positions.iter().rposition(|position| position.has_id);
-        let before_write = last_write.unwrap_or(positions.len() - 1).saturating_sub(1);
-        positions.rotate_left(before_write);
         self.context.start_second_instance(&self.app).await;
         let started = Instant::now();
-        let mut miss = Some("no later order made the calls of the first one");
-        for position in positions {
-            match self.try_order(CallAim::At(position), Logins::Usual).await? {
-                Round::Hit(_) if started.elapsed() < SLOW_CALLS_TIME => miss = None,
-                Round::Hit(_) | Round::ServiceFailed => return Ok(None),
-                Round::Complete | Round::Unusual | Round::Refused => {}
+        for _ in 0..MAX_MODEL_ORDERS {
+            let mut has_hit = false;
+            for position in positions {
+                match self.try_order(CallAim::At(position), Logins::Usual).await? {
+                    Round::Hit(_) if started.elapsed() < SLOW_CALLS_TIME => has_hit = true,
+                    Round::Hit(_) | Round::ServiceFailed => return Ok(None),
+                    Round::Complete | Round::Unusual | Round::Refused => {}
+                }
             }
+            if has_hit {
+                return Ok(None);
+            }
+            positions = self.calls_to_slow();
         }
-        Ok(miss)
+        Ok(Some("no later order made the calls of the first one"))
+    }
+
+    /// Returns the calls of the latest order, beginning with the most telling one.
+    fn calls_to_slow(&self) -> Vec<Position> {
+        let mut positions = self.app.faults().calls(|calls| calls.positions.clone());
+        let last_write = positions.iter().rposition(|position| position.has_id);
+        let last = last_write.unwrap_or(positions.len().saturating_sub(1));
+        positions.rotate_left(last.saturating_sub(1));
+        positions
     }
 
     /// One kind of order may need no dependency.
