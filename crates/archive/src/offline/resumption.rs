@@ -6,10 +6,12 @@
 //!
 //! Restores, extractions, salvages and the notes of backups all decide it here.
 //!
-//! If a server reports only counts, one outstanding message is repeated alone if the ack floor identifies it. Otherwise
-//! everything after the floor is repeated. Dead letters are then inferred: if message 7 is still in a queue and no
-//! consumer waits for it, it is a dead letter. If a second consumer waits for 7, that consumer's acknowledgement
-//! removes it. A message on its last delivery during the backup stays and is not delivered again, as after a restart.
+//! If a server reports only counts, everything after the ack floor is repeated. No count identifies a message, because
+//! a leader reports the replicated floor together with its own number of outstanding acknowledgements.
+//!
+//! Dead letters are then inferred: if message 7 is still in a queue and no consumer waits for it, it is a dead letter.
+//! If a second consumer waits for 7, that consumer's acknowledgement removes it. A message on its last delivery during
+//! the backup stays and is not delivered again, as after a restart.
 //!
 //! Servers can remove dead letters themselves: clusters of 2.10.26 and 2.11.11 from running work queues, and clusters
 //! of 2.15.1 from an interest stream with two consumers at a restart.
@@ -41,8 +43,8 @@ pub struct ResumedConsumer {
     delivered: u64,
     /// The number of messages for which the original expected an acknowledgement.
     unacknowledged: u64,
-    /// The report of the original's leader, if the restored state has the same ack floor but lacks later deliveries.
-    report: Option<SavedConsumer>,
+    /// Whether the restored state has the ack floor that the original's leader has reported, but lacks later deliveries.
+    is_at_reported_floor: bool,
     dead_letters: Sequences,
 }
 
@@ -92,7 +94,6 @@ impl Resumption {
             if resumed.consumer.is_sourcing() {
                 resumed.consumer.resume_at_ack_floor();
             }
-            resumed.narrow(scan);
         }
         if last_dead_letter.is_some() {
             resumption.find_dead_letters(scan);
@@ -209,7 +210,7 @@ impl ResumedConsumer {
             delivered: saved.map_or(state.delivered.stream, |saved| saved.delivered.stream),
             unacknowledged: report
                 .map_or(state.pending.len() as u64, |saved| saved.num_ack_pending),
-            report: report.cloned(),
+            is_at_reported_floor: report.is_some(),
             dead_letters: Sequences::new(),
             consumer,
         }
@@ -256,7 +257,7 @@ impl ResumedConsumer {
     fn awaited(&self) -> Sequences {
         let awaited = &self.received - self.passed();
         let undone = self.undone();
-        if self.report.is_some() && undone.len() > self.unacknowledged {
+        if self.is_at_reported_floor && undone.len() > self.unacknowledged {
             return awaited - undone;
         }
         awaited
@@ -282,49 +283,6 @@ impl ResumedConsumer {
                 count(repeated, "message")
             )
         })
-    }
-
-    /// Recovers what the report of the leader proves about the messages after the ack floor.
-    fn narrow(&mut self, scan: &Scan) {
-        let Some(report) = &self.report else {
-            return;
-        };
-        let text = |field: &str| self.consumer.config.get(field).and_then(Value::as_str);
-        let (floor, undone) = (report.ack_floor, self.undone());
-        let deliveries = report.delivered.consumer.saturating_sub(floor.consumer);
-        let policy = text("deliver_policy").unwrap_or("all");
-        // Only `last_per_subject` leaves out messages between its deliveries.
-        if text("ack_policy") != Some("explicit")
-            || policy == "last_per_subject"
-            || report.delivered.stream > scan.last_sequence
-            || undone.len() <= self.unacknowledged
-        {
-            return;
-        }
-        // The ack floor stops before the oldest pending message. It can be lower if that message or an earlier one
-        // was removed or reached `max_deliver`. Before the first acknowledgement, it can be zero instead of the start.
-        let is_floor_exact = match floor.consumer {
-            0 => (policy == "all" || floor.stream > 0) && deliveries >= undone.len(),
-            _ => scan.first_sequence() <= floor.stream && deliveries >= undone.len(),
-        };
-        let may_have_dead_letters = (self.consumer.max_deliver())
-            .is_some_and(|max_deliver| deliveries.saturating_sub(undone.len()) >= max_deliver - 1);
-        let state = &mut self.consumer.state;
-        if let (1, Some(first)) = (self.unacknowledged, undone.min())
-            && is_floor_exact
-            && !may_have_dead_letters
-        {
-            state.delivered = report.delivered;
-            state.pending.insert(first, overdue(floor.consumer + 1));
-        } else if floor.consumer == 0
-            && policy != "all"
-            && let Some(before_start) = undone.len().checked_sub(deliveries.saturating_add(1))
-            && let Some(sequence) = undone.select(before_start)
-        {
-            // It has made too few deliveries to have started at this message or before.
-            state.ack_floor.stream = sequence;
-            state.delivered.stream = sequence;
-        }
     }
 
     fn make_dead_letters_pending(&mut self) {
