@@ -1,6 +1,6 @@
 //! Measures continuous backups, relative to full backups and to the same load without them.
 //!
-//! `cargo bench --bench repository -- [size MIB | rate [NUMBER [direct] [distant]] | streams | soak MINUTES]` runs one measurement, or all but the last
+//! `cargo bench --bench repository -- [size MIB | rate [NUMBER [distant]] | streams | soak MINUTES]` runs one measurement, or all but the last
 //! one. Messages have 1 KiB, of which one half is random. The repository is a directory, or below the location in
 //! `BENCH_REPO`. Compare only results of the same run.
 
@@ -24,15 +24,8 @@ const POINTS: u64 = 1000;
 const STREAMS: u64 = 200;
 /// How long each rate is measured.
 const SECONDS: u64 = 15;
-/// Messages per second, whether the stream has `allow_direct`, and whether the server is distant.
-const RATES: [(u64, bool, bool); 6] = [
-    (5000, false, false),
-    (10_000, false, false),
-    (25_000, false, false),
-    (25_000, true, false),
-    (5000, false, true),
-    (5000, true, true),
-];
+/// Messages per second, and whether the server is distant.
+const RATES: [(u64, bool); 4] = [(5000, false), (10_000, false), (25_000, false), (5000, true)];
 
 #[tokio::main]
 async fn main() {
@@ -49,14 +42,14 @@ async fn main() {
         let has = |word: &str| words.iter().any(|own| own == word);
         let chosen = words
             .get(1)
-            .map(|_| vec![(number(0), has("direct"), has("distant"))]);
-        for (rate, is_direct, is_distant) in chosen.unwrap_or(RATES.into()) {
+            .map(|_| vec![(number(0), has("distant"))]);
+        for (rate, is_distant) in chosen.unwrap_or(RATES.into()) {
             let mut bench = Bench::start().await;
-            println!("allow_direct: {is_direct}, round trip of 20 ms: {is_distant}");
+            println!("round trip of 20 ms: {is_distant}");
             if is_distant {
                 bench.server = distance::start_proxy(bench.server.replace("nats://", "")).await;
             }
-            bench.measure_rate(rate, is_direct).await;
+            bench.measure_rate(rate).await;
         }
     }
     if selects("streams") {
@@ -226,8 +219,8 @@ impl Bench {
     }
 
     /// Publishes at a rate without and with a backup, and then wipes the server.
-    async fn measure_rate(&self, rate: u64, is_direct: bool) {
-        let config = json!({ "name": "S", "subjects": ["S.>"], "allow_direct": is_direct });
+    async fn measure_rate(&self, rate: u64) {
+        let config = json!({ "name": "S", "subjects": ["S.>"] });
         self.connection.create_stream("S", &config).await.unwrap();
         // Otherwise the stream would be so small that snapshots are cheaper.
         self.publish("S", 20 * rate).await;

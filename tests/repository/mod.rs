@@ -1,7 +1,7 @@
 //! Tests of repositories, through the command line and with real servers. Those in `needs_s3` use a real S3 server.
 
 mod background;
-mod batches;
+mod leader_reads;
 mod context;
 mod credentials;
 mod faults;

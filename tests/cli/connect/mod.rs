@@ -1,6 +1,6 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
-mod batches;
+mod second_connection;
 mod container_engine;
 mod continuous;
 mod denied;

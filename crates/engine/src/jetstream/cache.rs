@@ -25,7 +25,7 @@ pub(super) struct Cache {
     pub(super) link_reports: Mutex<()>,
     /// Those of all connections for backups in the background, which share one link.
     pub(super) background_transfers: Transfers,
-    /// The second connection, for batches, or when and why it could not be opened.
+    /// The second connection, for exact headers, or when and why it could not be opened.
     pub(super) raw_client: Mutex<Option<Result<RawClient, (Instant, RequestError)>>>,
 }
 

@@ -29,8 +29,6 @@ pub(super) struct KnownStream {
     pub(super) link: Option<LeafLink>,
     /// The state in which its gaps were compared, the connect count, and the time.
     pub(super) confirmed: Option<(String, u64, Instant)>,
-    /// Until when it is not read in batches.
-    pub(super) unbatched_until: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -49,7 +47,6 @@ impl Memory {
                 list_size: known.list_size,
                 link: known.link.clone(),
                 confirmed: None,
-                unbatched_until: known.unbatched_until,
             };
             (name.clone(), known)
         });
@@ -60,24 +57,5 @@ impl Memory {
             list_size: self.list_size,
             has_leaves: None,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn batches_stay_paused_on_the_next_connection() {
-        let (mut memory, until) = (Memory::default(), Some(Instant::now()));
-        memory
-            .streams
-            .entry("S".into())
-            .or_default()
-            .unbatched_until = until;
-        assert_eq!(
-            memory.for_next_server(false).streams["S"].unbatched_until,
-            until
-        );
     }
 }

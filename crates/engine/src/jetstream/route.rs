@@ -3,9 +3,12 @@
 //! With another domain or account, the subject of a message does not have to lead to that stream. Leaf connections block `$KV.>`, so
 //! clients put the prefix of the API before a key. Other subjects reach every stream that listens on them, also a local one.
 
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::json;
+use tokio::time::timeout;
 
 use super::connection::Connection;
 use super::error::{RequestError, Result};
@@ -17,6 +20,8 @@ use super::stream::StreamInfo;
 use lifeboat_archive::internal::model::continuity::StreamKind;
 
 const LOCAL_API: &str = "$JS.API";
+/// How long a second connection that could not be opened is not tried again.
+const CONNECT_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Route {
@@ -72,7 +77,7 @@ impl ExactPublisher<'_> {
         };
 
         let transfers = self.connection.transfers();
-        let mut responses = client.publish(&subject, headers, &payload, 1);
+        let mut responses = client.publish(&subject, headers, &payload);
         let response = transfers.wait_response(within, responses.recv()).await;
         let response = response.ok_or_else(|| RequestError::timed_out(&subject, within))?;
         let response = response
@@ -130,6 +135,24 @@ impl Connection {
             route,
             client: self.raw_client().await,
         }
+    }
+
+    async fn raw_client(&self) -> Result<RawClient> {
+        let mut known = self.cache().raw_client.lock().await;
+        match &*known {
+            Some(Ok(client)) if !client.is_closed() => return Ok(client.clone()),
+            Some(Err((at, error))) if at.elapsed() < CONNECT_AGAIN_AFTER => {
+                return Err(error.clone());
+            }
+            Some(_) | None => {}
+        }
+        let (settings, server) = (self.settings(), self.client().server_info());
+        let opening = Box::pin(RawClient::open(settings, &server, self.client().new_inbox()));
+        let opened = timeout(self.request_timeout() / 2, opening).await;
+        let opened = opened.unwrap_or_else(|elapsed| Err(elapsed.into()));
+        let opened = opened.map_err(|error| settings.unreachable(error.to_string()));
+        *known = Some(opened.clone().map_err(|error| (Instant::now(), error)));
+        opened
     }
 
     /// # Errors

@@ -17,7 +17,6 @@ pub(crate) const WINDOW_BYTES: usize = 128 << 10;
 const FIXED_WINDOW_BYTES: usize = 8 << 20;
 /// The block that the S2 writer fills before it sends anything.
 const READ_AHEAD_BYTES: usize = 1 << 20;
-/// More new messages than the engine reads singly.
 const BATCHED_MESSAGES: usize = 24;
 /// No message is delivered again unless a client rejects it.
 const ACK_WAIT_NS: u64 = 3_600_000_000_000;

@@ -21,7 +21,7 @@ pub(crate) struct Case {
     pub(crate) restart: bool,
     /// Whether the backup is a point of a repository, which has earlier and later ones.
     pub(crate) points: bool,
-    /// Whether that point has enough new messages for batches, and all streams allow them. One node of a cluster lags.
+    /// Whether that point has a batch of new messages, and all streams allow direct gets. One node of a cluster lags.
     pub(crate) batches: bool,
     /// Whether mirrors and sourcing streams are in a second account, and the backup is one of the system.
     pub(crate) system: bool,

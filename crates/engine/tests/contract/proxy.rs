@@ -91,7 +91,7 @@ impl Proxy {
         }
     }
 
-    pub(crate) fn has_seen_batches(&self) -> bool {
+    pub(crate) fn has_seen_direct_get(&self) -> bool {
         let requests = self.shared.requests.lock().unwrap();
         requests.iter().any(|one| one.contains(".DIRECT.GET."))
     }

@@ -43,8 +43,8 @@ pub(crate) struct Races {
     pub(crate) torn_snapshots: u32,
     /// Streams whose changes a point has saved without a snapshot.
     pub(crate) increments: u32,
-    /// Points that have requested batches.
-    pub(crate) batched: u32,
+    /// Backups that have sent a direct get.
+    pub(crate) direct_gets: u32,
 }
 
 pub(crate) async fn run_case(servers: &mut Servers, case: &Case, races: &mut Races) -> Violations {
@@ -225,7 +225,7 @@ impl Workload<'_> {
         };
         let (summary, operations) = tokio::join!(backup, operations);
         self.servers.cluster.heal().await;
-        races.batched += u32::from(proxy.has_seen_batches());
+        races.direct_gets += u32::from(proxy.has_seen_direct_get());
         operations?;
         for (snapshot, before, after) in stalled {
             races.stalls += 1;

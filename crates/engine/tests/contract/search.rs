@@ -100,7 +100,7 @@ pub(crate) fn search_points(version: Option<&'static str>, nodes: usize, cases: 
     });
 }
 
-/// Like [`search_points`], with new messages that are read in batches.
+/// Like [`search_points`], with streams that allow direct gets, and a follower that lags.
 pub(crate) fn search_batches(nodes: usize, cases: u32, seed: u64) {
     search_with(None, nodes, cases, seed, |case| Case {
         points: true,
@@ -160,8 +160,7 @@ fn search_with(
         ),
         Err(error) => panic!("{setup}: {error}"),
     }
-    let needs_batches = adapt(Case::default()).batches && session.servers.is_since(11);
-    assert!(races.batched > 0 || !needs_batches, "{setup}: {races:?}");
+    assert_eq!(races.direct_gets, 0, "{setup}: any replica answers those");
     let has_raced = races.changes > 0
         && (races.increments > 0 || (races.stalls > 0 && races.torn_snapshots > 0));
     assert!(

@@ -10,7 +10,7 @@ use crate::jetstream::{ACCOUNT_CONNECTIONS, Connection, RequestError, SERVER_PIN
 use lifeboat_archive::internal::model::SubjectPattern;
 
 /// The calls of any restore. They name no stream, because restores also create streams with random names.
-const API_CALLS: [&str; 17] = [
+const API_CALLS: [&str; 16] = [
     "INFO",
     "STREAM.NAMES",
     "STREAM.LIST",
@@ -22,7 +22,6 @@ const API_CALLS: [&str; 17] = [
     "STREAM.DELETE.*",
     "STREAM.LEADER.STEPDOWN.*",
     "STREAM.MSG.GET.*",
-    "DIRECT.GET.>",
     "CONSUMER.NAMES.*",
     "CONSUMER.LIST.*",
     "CONSUMER.INFO.*.*",

@@ -1,4 +1,4 @@
-//! Sends requests that get several responses. A task owns the socket, so that pings are answered between requests.
+//! Sends requests with exact header blocks. A task owns the socket, so that pings are answered between requests.
 
 use std::collections::HashMap;
 use std::io;
@@ -58,10 +58,11 @@ impl RawClient {
         });
         let (greeted, _) = select_ok(greetings).await?;
         let socket = log_in(settings, greeted, &inbox).await?;
+        debug!("the connection for exact headers is open");
         let (sender, requests) = mpsc::channel(MAX_QUEUED);
         tokio::spawn(async move {
             if let Err(error) = serve(socket, &inbox, requests).await {
-                debug!(%error, "the connection for batches has ended");
+                debug!(%error, "the connection for exact headers has ended");
             }
         });
         Ok(Self(sender))
@@ -71,30 +72,19 @@ impl RawClient {
         self.0.is_closed()
     }
 
-    /// Returns up to `most` responses. They end early if the connection does.
-    pub(crate) fn request(
-        &self,
-        subject: &str,
-        body: &str,
-        most: usize,
-    ) -> mpsc::Receiver<Result<RawMessage>> {
-        self.publish(subject, &[], body.as_bytes(), most)
-    }
-
-    /// Like [`Self::request`], with a header block. The subject must have no white space.
+    /// Returns the response, unless the connection ends first. The subject must have no white space.
     pub(crate) fn publish(
         &self,
         subject: &str,
         headers: &[u8],
         payload: &[u8],
-        most: usize,
     ) -> mpsc::Receiver<Result<RawMessage>> {
         let total = headers.len() + payload.len();
         let sizes = match headers.len() {
             0 => format!("{total}\r\n"),
             length => format!("{length} {total}\r\n"),
         };
-        let (responses, receiver) = mpsc::channel(most);
+        let (responses, receiver) = mpsc::channel(1);
         let _queued = self.0.try_send(Request {
             subject: subject.to_owned(),
             content: [sizes.as_bytes(), headers, payload, b"\r\n"].concat(),

@@ -44,9 +44,6 @@ pub struct Baseline {
     /// The tenure of the leader at the last snapshot, if the gaps were too many to list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) tenure: Option<String>,
-    /// The number of messages, the last sequence and the bytes that the leader has reported together.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) totals: Option<(u64, u64, u64)>,
     #[serde(default, rename = "keys", skip_serializing_if = "Option::is_none")]
     pub(super) last_values: Option<LastValues>,
     #[serde(skip)]
@@ -194,15 +191,6 @@ impl Baseline {
         now.bytes.saturating_sub(kept_bytes)
     }
 
-    /// Returns the size of the messages that a stream has `retained`, if it is known.
-    pub(super) fn bytes_of(&self, retained: &Sequences) -> Option<u64> {
-        let (messages, last, bytes) = self.totals?;
-        let has_all = (messages, last) == (retained.len(), self.cursor());
-        has_all
-            .then_some(bytes)
-            .or(retained.is_empty().then_some(0))
-    }
-
     pub(super) fn may_continue(&self) -> bool {
         !self.needs_full_backup
     }
@@ -237,10 +225,8 @@ impl Baseline {
         let consumers = before.consumers.infos.iter().map(Into::into);
         let mut holdings = Holdings::new(&config, &before.state, consumers);
         holdings.read_at_ns = before.read_at_ns;
-        let state = before.info.state;
         Self {
-            last_sequence: state.last_seq,
-            totals: Some((state.messages, state.last_seq, state.bytes)),
+            last_sequence: before.info.state.last_seq,
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
             holdings,
             limits: Some(Retention::from_config(&config)),

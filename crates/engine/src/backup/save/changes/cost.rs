@@ -1,7 +1,7 @@
 //! Chooses between a snapshot and reading the new messages, by what they cost the server.
 
 use crate::backup::save::repair::is_queue;
-use crate::jetstream::{Connection, StreamInfo};
+use crate::jetstream::StreamInfo;
 
 /// Up to this many new messages and bytes, no snapshot is cheaper for the server.
 pub(super) const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
@@ -9,24 +9,16 @@ pub(super) const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
 const MAX_BACKLOG: u64 = 500_000;
 /// A single message costs the server as much as this many in a snapshot (measured).
 const MESSAGE_COST: u64 = 10;
-/// A single message costs it at least as much as this many in a batch.
-const BATCH_GAIN: u64 = 5;
 
-pub(super) fn needs_snapshot(
-    connection: &Connection,
-    info: &StreamInfo,
-    cursor: u64,
-    amends_queues: bool,
-) -> bool {
+pub(super) fn needs_snapshot(info: &StreamInfo, cursor: u64, amends_queues: bool) -> bool {
     let state = &info.state;
     let Some(backlog) = state.last_seq.checked_sub(cursor) else {
         return true;
     };
     let backlog = backlog.min(state.messages);
     let bytes = backlog.saturating_mul(state.bytes / state.messages.max(1));
-    let gain = connection.batched_size(info).map_or(1, |_| BATCH_GAIN);
-    let is_small = backlog / gain <= SMALL_BACKLOG.0 && bytes / gain <= SMALL_BACKLOG.1;
-    let is_costly = backlog > MAX_BACKLOG || backlog * MESSAGE_COST / gain > state.messages;
+    let is_small = backlog <= SMALL_BACKLOG.0 && bytes <= SMALL_BACKLOG.1;
+    let is_costly = backlog > MAX_BACKLOG || backlog * MESSAGE_COST > state.messages;
     // An amended queue has the jobs of several instants. Only with all of them can it be kept within its limits.
     let limit = |field: &str| info.config[field].as_u64().filter(|limit| *limit > 0);
     let is_half_full = |field, used| limit(field).is_some_and(|limit| used > limit / 2);

@@ -312,7 +312,7 @@ impl<'a> Increments<'a> {
             baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
         let has_unnamed = before.unnamed_consumers > 0;
         if !is_unchanged
-            && (has_unnamed || needs_snapshot(connection, &info, cursor, self.amends_queues))
+            && (has_unnamed || needs_snapshot(&info, cursor, self.amends_queues))
         {
             return Ok(Attempt::NeedsSnapshot);
         }
@@ -330,16 +330,11 @@ impl<'a> Increments<'a> {
         let Some(Increment {
             summary,
             retained,
-            totals,
         }) = saving.await?
         else {
             return Ok(Attempt::NeedsSnapshot);
         };
         record(Some(retained), None);
-        self.with_captures(|all| {
-            all.get_mut(stream)
-                .map(|one| one.baseline.totals = Some(totals))
-        });
         Ok(Attempt::Saved(Box::new(summary)))
     }
 }

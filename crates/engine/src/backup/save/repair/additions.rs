@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
-use crate::backup::sizes::counted_bytes;
 use crate::jetstream::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
 use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_archive::internal::{ArchiveError, Message, Sequences, Supplement};
@@ -19,18 +18,6 @@ pub(crate) struct Additions<'a> {
     read_ahead: ReadAhead<'a>,
     pub(super) saved: Saved,
     pub(super) not_found: NotFound,
-    pub(crate) batches: Batches,
-}
-
-/// The use of batches for a stream.
-#[derive(Default)]
-pub(crate) struct Batches {
-    /// The usual size of its messages, if it is read in batches.
-    pub(crate) message_bytes: Option<u64>,
-    /// Whether a saved message is from a batch.
-    pub(crate) are_used: bool,
-    /// Why they have stopped.
-    pub(crate) obstacle: Option<String>,
 }
 
 /// What the server did not find.
@@ -53,8 +40,6 @@ pub(super) struct Saved {
     unnamed: u64,
     /// The stored size of the largest message.
     largest: u64,
-    /// The size of all messages in a file, and in memory.
-    bytes: [u64; 2],
     failure: Option<ArchiveError>,
 }
 
@@ -84,9 +69,6 @@ impl Saved {
         };
         let message: Message<'_> = message.into();
         self.largest = self.largest.max(message.stored_bytes());
-        for (sum, is_in_memory) in self.bytes.iter_mut().zip([false, true]) {
-            *sum += counted_bytes(&message, is_in_memory);
-        }
         supplement.add(&message)
     }
 
@@ -124,7 +106,6 @@ impl<'a> Additions<'a> {
                 ..Saved::default()
             },
             not_found: NotFound::default(),
-            batches: Batches::default(),
         }
     }
 
@@ -142,30 +123,6 @@ impl<'a> Additions<'a> {
 
     /// Saves the candidates that are stored and match a subject filter. Returns the sequences that were found.
     pub(super) async fn read(&mut self, candidates: Sequences, filter: &str) -> Result<Sequences> {
-        let Some(size) = self.batches.message_bytes.filter(|_| filter == ">") else {
-            return self.read_singly(candidates, filter).await;
-        };
-        let (saved, mut found) = (&mut self.saved, Sequences::default());
-        let wanted = candidates.clone();
-        let reading = self
-            .connection
-            .read_batches(&self.stream, wanted, size, |message| {
-                found.insert(message.sequence);
-                saved.add(message);
-                saved.failure.is_none()
-            });
-        let obstacle = Box::pin(reading).await;
-        self.batches.obstacle = self.check(obstacle)?.or(self.batches.obstacle.take());
-        self.batches.are_used |= !found.is_empty();
-        Ok(self.read_singly(candidates - &found, filter).await? | found)
-    }
-
-    /// Returns the bytes that a stream counts for these messages, if they are all that were saved.
-    pub(crate) fn counted_bytes(&self, messages: &Sequences, is_in_memory: bool) -> Option<u64> {
-        (*messages == self.saved.sequences).then_some(self.saved.bytes[usize::from(is_in_memory)])
-    }
-
-    async fn read_singly(&mut self, candidates: Sequences, filter: &str) -> Result<Sequences> {
         if candidates.is_empty() {
             return Ok(candidates);
         }

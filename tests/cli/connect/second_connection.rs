@@ -1,11 +1,11 @@
-//! Batches need a second connection. It takes every login, and a backup works without it.
+//! Exact headers need a second connection. It takes every login, and `republish` works without it.
 
 use std::fs;
 
 use async_nats::ConnectOptions;
 use nkeys::KeyPair;
 use rstest::rstest;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::logins::{credentials_of, operator};
 use super::tls::tls_block;
@@ -15,18 +15,14 @@ use super::{Server, write_certificates};
 const WEBSOCKET: &str = "websocket { listen: \"127.0.0.1:-1\", no_tls: true }";
 
 #[rstest]
-#[case::token("token", "messages=20")]
-#[case::nkey("nkey", "messages=20")]
-#[case::credentials("credentials", "messages=20")]
-#[case::tls("tls", "messages=20")]
-#[case::tls_first("tls-first", "messages=20")]
-#[case::denied(
-    "denied",
-    "more: permissions violation: publish to $JS.API.DIRECT.GET.S"
-)]
-#[case::no_room("no-room", "more: a second connection has failed")]
+#[case::token("token")]
+#[case::nkey("nkey")]
+#[case::credentials("credentials")]
+#[case::tls("tls")]
+#[case::tls_first("tls-first")]
+#[case::no_room("no-room")]
 #[tokio::test(flavor = "multi_thread")]
-async fn new_messages_are_saved(#[case] kind: &str, #[case] logged: &str) {
+async fn messages_are_republished(#[case] kind: &str) {
     let (directory, own) = (tempfile::tempdir().unwrap(), ConnectOptions::new());
     let path = |name: &str| directory.path().join(name);
     let (configuration, mut context, own) = match kind {
@@ -54,10 +50,6 @@ async fn new_messages_are_saved(#[case] kind: &str, #[case] logged: &str) {
             let own = own.credentials(&credentials_of(&operator)).unwrap();
             (operator.configuration, json!({ "creds": path("key") }), own)
         }
-        "denied" => {
-            let users = r#"no_auth_user: u, authorization { users: [{ user: u, permissions: { publish: { deny: "$JS.API.DIRECT.>" } } }] }"#;
-            (users.into(), json!({}), own)
-        }
         "no-room" => ("max_connections: 2".into(), json!({}), own),
         _ => {
             write_certificates(directory.path());
@@ -70,30 +62,31 @@ async fn new_messages_are_saved(#[case] kind: &str, #[case] logged: &str) {
     let server = Server::start(directory, &format!("{configuration}\n{WEBSOCKET}")).await;
     context["url"] = json!(server.url);
     server.write_context("c", &context);
-    check_point(&server, own, logged).await;
+    let log = republish(&server, own).await;
+    let is_open = log.contains("the connection for exact headers is open");
+    assert_eq!(is_open, kind != "no-room", "{log}");
 }
 
-async fn check_point(server: &Server, own: ConnectOptions, logged: &str) {
+/// Undoes a purge, and returns the log.
+async fn republish(server: &Server, options: ConnectOptions) -> String {
     let ports = server.ports();
-    let client = own
-        .connect(ports["websocket"][0].as_str().unwrap())
-        .await
-        .unwrap();
-    let config = json!({ "name": "S", "allow_direct": true }).to_string();
-    client
-        .request("$JS.API.STREAM.CREATE.S", config.into())
-        .await
-        .unwrap();
-    let backup = ["backup", "account", "--repo=r", "--context=c", "--verbose"];
-    let _first = server.lifeboat.call(&backup).expect_code(0);
+    let address = ports["websocket"][0].as_str().unwrap();
+    let client = options.connect(address).await.unwrap();
+    let request = async |subject: &'static str, body: &'static str| {
+        let response = client.request(subject, body.into()).await.unwrap();
+        serde_json::from_slice::<Value>(&response.payload).unwrap()
+    };
+    request("$JS.API.STREAM.CREATE.S", r#"{"name": "S"}"#).await;
     for _ in 0..20 {
-        client.request("S", "x".into()).await.unwrap();
+        request("S", "x").await;
     }
-    let log = server.lifeboat.call(&backup).expect_code(0).stderr;
-    let has_batches = client.is_server_compatible(2, 11, 0);
-    assert!(log.contains(logged) || !has_batches, "{log}");
-    let listed = server
-        .lifeboat
-        .call(&["repo", "list", "--repo=r", "--json"]);
-    assert_eq!(listed.json()["streams"]["S"]["messages"], 20);
+    let backup = ["backup", "stream", "S", "b", "--context=c"];
+    let _saved = server.lifeboat.call(&backup).expect_code(0);
+    request("$JS.API.STREAM.PURGE.S", "").await;
+
+    let republish = ["republish", "b", "--context=c", "--verbose"];
+    let log = server.lifeboat.call(&republish).expect_code(0).stderr;
+    let info = request("$JS.API.STREAM.INFO.S", "").await;
+    assert_eq!(info["state"]["messages"], 20);
+    log
 }

@@ -1,4 +1,4 @@
-//! Points that read in batches have the bytes that clients sent, whichever replica or mirror responds.
+//! Points have the bytes that clients sent, and ask no follower or mirror for them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,11 +10,10 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
 use super::context::RepoContext;
-use crate::backups::bounded::start_editing_link;
 use crate::support::context::TestContext;
-use crate::support::{Called, read_archive};
+use crate::support::read_archive;
 
-/// Lines that a client library would reorder, trim or reject, and those that servers append to a batch.
+/// Lines that a client library would reorder, trim or reject, and those that servers append to a direct get.
 const LINES: [&[u8]; 7] = [
     b"Z: 1\r\n",
     b"a:  padded \t\r\n",
@@ -24,7 +23,7 @@ const LINES: [&[u8]; 7] = [
     b"Nats-Sequence: 1\r\n",
     b"Nats-Last-Sequence: 7\r\n",
 ];
-const ONE_BY_ONE: &str = "read one by one";
+const DIRECT_GET: &str = "DIRECT.GET";
 
 /// A client that sends any bytes, and remembers those that were acknowledged.
 struct BareClient {
@@ -122,7 +121,7 @@ async fn generated_messages_are_saved_exactly(
             .await
             .unwrap();
     }
-    let (mut random, mut singles) = (fastrand::Rng::with_seed(55), 0);
+    let mut random = fastrand::Rng::with_seed(55);
     for _ in 0..4 {
         for _ in 0..300 {
             let lines = Vec::from_iter((0..random.usize(..5)).map(|_| LINES[random.usize(..7)]));
@@ -138,14 +137,10 @@ async fn generated_messages_are_saved_exactly(
         }
         let log = context.run("backup stream S --verbose", 0).stderr;
         assert!(
-            !log.contains(ONE_BY_ONE) && !log.contains("SNAPSHOT"),
+            !log.contains(DIRECT_GET) && !log.contains("SNAPSHOT"),
             "{log}"
         );
-        singles += log
-            .matches("request subject=\"$JS.API.STREAM.MSG.GET")
-            .count();
     }
-    assert!((8..900).contains(&singles), "{singles}");
     client.check_newest_point(&context);
 }
 
@@ -169,46 +164,27 @@ async fn start_with_backlog(headers: &[u8]) -> (RepoContext, BareClient) {
 #[case::without_fields(b"NATS/1.0\r\n\r\n")]
 #[case::without_an_end(b"NATS/1.0\r\nA: 1\r\n")]
 #[tokio::test(flavor = "multi_thread")]
-async fn headers_that_a_batch_blurs_are_saved_exactly(#[case] headers: &[u8]) {
+async fn malformed_headers_are_saved_exactly(#[case] headers: &[u8]) {
     let (context, client) = start_with_backlog(headers).await;
     assert_eq!(context.add_point()["snapshots"], json!([]));
     client.check_newest_point(&context);
 }
 
-fn divert_batches(sent: &mut [u8]) {
-    for start in Vec::from_iter(memchr::memmem::find_iter(sent, b"$JS.API.DIRECT.GET")) {
-        sent[start] = b'_';
-    }
-}
-
-/// The other messages have the same sequences and sizes.
-#[rstest]
-#[case::another_history(40)]
-#[case::no_response(0)]
 #[tokio::test(flavor = "multi_thread")]
-async fn a_bad_replica_is_not_believed(#[case] responses: u64) {
+async fn stream_with_direct_gets_is_read_from_its_leader() {
     let (context, client) = start_with_backlog(b"").await;
-    let mut replica = BareClient::subscribe(&context, 0, "_JS.API.DIRECT.GET.S").await;
-    let responding = tokio::spawn(async move {
-        let request = replica.wait_line("MSG").await;
-        for sequence in 1..=responses {
-            let headers = format!(
-                "NATS/1.0\r\nNats-Stream: S\r\nNats-Subject: S.x\r\nNats-Sequence: {sequence}\r\n\
-                 Nats-Time-Stamp: 2026-01-01T00:00:00Z\r\nNats-Num-Pending: 0\r\nNats-Last-Sequence: 0\r\n\r\n"
-            );
-            let reply = request.split(' ').nth(3).unwrap();
-            replica.send(reply, headers.as_bytes(), b"wrong").await;
+    let mut observer = BareClient::subscribe(&context, 0, "$JS.API.*.*.>").await;
+    context.add_point();
+    observer.send("$JS.API.END.OF.TEST", b"", b"").await;
+    let mut reads = 0;
+    loop {
+        let request = observer.wait_line("MSG $JS.API.").await;
+        assert!(!request.contains(DIRECT_GET), "{request}");
+        reads += usize::from(request.contains("STREAM.MSG.GET.S "));
+        if request.contains("END.OF.TEST") {
+            break;
         }
-        replica
-    });
-    let mut connect = context.connect_arguments();
-    connect[1] = start_editing_link(connect[1].clone(), |_| Duration::ZERO, divert_batches).await;
-    let mut backup =
-        (context.lifeboat).command(&["backup", "account", "--repo", &context.location]);
-    let log = Called::from(backup.args(connect).output().unwrap())
-        .expect_code(0)
-        .stderr;
-    assert!(responding.is_finished());
+    }
+    assert!(reads >= 40, "{reads}");
     client.check_newest_point(&context);
-    assert_eq!(log.contains(ONE_BY_ONE), responses > 0, "{log}");
 }
