@@ -33,6 +33,8 @@ pub(super) struct RestoreJob<'a> {
     pub(super) unchecked: &'a std::sync::OnceLock<String>,
     /// What a restored mirror skips of its upstream.
     pub(super) gap: &'a std::sync::OnceLock<String>,
+    /// What the replicas of the restored stream disagree on.
+    pub(super) disagreement: &'a std::sync::OnceLock<String>,
     /// The upstreams of the sources that keep their temporary start.
     pub(super) waiting_sources: &'a std::sync::OnceLock<Vec<String>>,
 }

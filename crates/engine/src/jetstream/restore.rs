@@ -169,6 +169,19 @@ impl RestoreTransfer {
         usize::try_from(chunks).unwrap_or(usize::MAX).max(1)
     }
 
+    /// Waits until the server has answered all chunks.
+    ///
+    /// # Errors
+    /// See [`Self::send`].
+    pub(crate) async fn flush(&mut self) -> Result<()> {
+        while !self.in_flight.is_empty() {
+            if let Err(error) = self.receive_response().await {
+                return Err(self.explain(error).await);
+            }
+        }
+        Ok(())
+    }
+
     /// Marks the end of the archive and waits until the server has loaded the stream.
     ///
     /// # Errors

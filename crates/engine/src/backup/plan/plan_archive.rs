@@ -215,7 +215,7 @@ impl RestorePlan {
         self.findings
             .add_all(topics::RESUMPTION, self.sources.notes());
         if self.has_sources_on_one_replica() {
-            self.findings.add(topics::RESUMPTION, String::from(
+            self.findings.add(topics::UNEQUAL_REPLICAS, String::from(
                 "only the leader has the positions of the sources until they copy a message; another leader would \
                  copy removed messages again",
             ));

@@ -119,6 +119,7 @@ pub(super) async fn begin_stream_plan(
         plan.keep_settings(target, backup, &options.overrides)?;
     }
     plan.unlink_if_renamed(backup, &options.overrides);
+    plan.has_identity = target.restarts_sources();
     plan.is_on_standalone = target.connection.is_standalone();
     if plan.settings().is_in_memory() {
         let version = target.version(&plan.config).await;

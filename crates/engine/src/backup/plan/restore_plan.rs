@@ -41,6 +41,8 @@ pub struct RestorePlan {
     pub(crate) delays_first_sequence: bool,
     /// Whether `max_age` is set only after the restore, because servers would remove messages that never expire.
     pub(crate) delays_max_age: bool,
+    /// Whether the servers identify a stream by its creation time.
+    pub(crate) has_identity: bool,
     /// How the stream gets past the storage limits of the target.
     pub(crate) upload: UploadPlan,
     /// The cluster in which a stream without a placement is created.
@@ -159,6 +161,7 @@ impl RestorePlan {
             server: None,
             delays_first_sequence: false,
             delays_max_age: false,
+            has_identity: false,
             upload: UploadPlan::default(),
             cluster: None,
             format: ArchiveFormat::Block,
@@ -301,6 +304,11 @@ impl RestorePlan {
     /// Whether the limit of consumers is lifted during the restore.
     pub(crate) fn lifts_consumer_limit(&self) -> bool {
         self.has_default_consumer_limit && self.consumers.len() > 1
+    }
+
+    /// Whether its replicas have to agree on their creation time.
+    pub(crate) fn shares_creation_time(&self) -> bool {
+        self.has_identity && self.replicas() > 1
     }
 
     /// Whether the restore sends the archive to the server.

@@ -1,5 +1,6 @@
 //! Executes the plans of restores, and undoes those that fail.
 
+mod creation_time;
 mod proof;
 pub(super) mod replace;
 pub(super) mod restore_account;
@@ -9,6 +10,7 @@ mod rollback;
 mod rollback_scope;
 pub(super) mod series;
 mod staged_config;
+mod transfer;
 mod upload;
 mod upload_source;
 mod verify;

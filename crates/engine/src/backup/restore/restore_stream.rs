@@ -142,6 +142,7 @@ pub(super) fn restore_into<'a>(
             reservations: target.reservations,
             unchecked: &std::sync::OnceLock::new(),
             gap: &std::sync::OnceLock::new(),
+            disagreement: &std::sync::OnceLock::new(),
             waiting_sources: &std::sync::OnceLock::new(),
         };
         let result = execute(&job).await;
@@ -254,6 +255,9 @@ fn add_execution(summary: &mut RestoreSummary, execution: Execution, job: &Resto
     summary
         .findings
         .add_all(topics::BROKEN_COPY, job.gap.get().cloned());
+    summary
+        .findings
+        .add_all(topics::UNEQUAL_REPLICAS, job.disagreement.get().cloned());
     let waiting_sources = job.waiting_sources.get().into_iter().flatten();
     summary.findings.add_all(
         topics::TEMPORARY_START,

@@ -68,8 +68,14 @@ pub(super) fn staged_config(
         // No sourced message fits, because each has a header. Removing the sources would remove their positions.
         config.insert(String::from("max_msg_size"), Value::from(1));
     }
+    // Servers reject the declaration of a sealed stream. Without its subjects, it takes no message either.
+    let delays_seal =
+        plan.shares_creation_time() && plan.settings().is_sealed() && !plan.settings().is_copy();
+    if delays_seal {
+        config.insert(String::from("sealed"), Value::from(false));
+    }
     // Mirrors have no subjects.
-    if guard.is_some() && !plan.subjects().is_empty() {
+    if (guard.is_some() || delays_seal) && !plan.subjects().is_empty() {
         withdraw_subjects(&mut config, &plan.stream);
     }
     marker.add_to(&mut config);
@@ -157,7 +163,7 @@ pub(super) async fn activate(
             if plan.config.get("placement").is_none_or(Value::is_null) {
                 config.remove("placement");
             }
-            for field in ["retention", "first_seq", "max_age"] {
+            for field in ["retention", "first_seq", "max_age", "sealed"] {
                 config.extend(
                     (plan.config.get(field)).map(|value| (field.to_owned(), value.clone())),
                 );

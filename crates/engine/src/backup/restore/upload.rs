@@ -6,10 +6,7 @@
 //! response, or servers up to 2.14 create an empty stream instead. With one of three nodes down, each request
 //! fails with a probability of one third.
 
-use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use lifeboat_wait::pause_for;
@@ -19,6 +16,7 @@ use time::OffsetDateTime;
 use super::rollback::PartialRestore;
 use super::rollback_scope::{RollbackScope, Stage, rollback_scope};
 use super::staged_config::staged_config;
+use super::transfer::restore_error;
 use super::upload_source::UploadSource;
 use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::error::{BackupError, Result};
@@ -36,11 +34,6 @@ use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo}
 const MAX_ATTEMPTS: u32 = 5;
 /// Number of uploads, if the server aborts them.
 const MAX_UPLOADS: u32 = 3;
-/// JetStream's error numbers for a name in use: 10130 when a restore starts, 10058 when it ends and another client
-/// has created the stream in the meantime.
-const NAME_IN_USE: [u32; 2] = [10130, 10058];
-/// How often to report that the server is still loading the stream.
-const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 impl RestoreJob<'_> {
     /// Restores the stream to a free name and compares it with the backup. With a guard, the stream gets its
@@ -134,11 +127,21 @@ impl RestoreJob<'_> {
         let began_at = OffsetDateTime::now_utc();
         let mut transfer = self.request(marker, config, &source.state).await?;
         let restoring = async {
-            let restored = self.send(source, &mut transfer).await?;
+            self.send(source, &mut transfer).await?;
+            let disagreement = self.align_replicas(&mut transfer, config).await?;
+            let restored = self.load(&mut transfer).await?;
             drop(link);
             self.check_state(&restored)?;
             self.pass_turn().await;
-            self.verify(guard).await
+            let disagreement = match disagreement {
+                Some(cause) => Some(cause.describe(self.find_leader().await.as_deref())),
+                None => None,
+            };
+            let comparison = self.verify(guard).await?;
+            if let Some(disagreement) = disagreement {
+                self.disagreement.get_or_init(|| disagreement);
+            }
+            Ok(comparison)
         };
         let failure = match self.run(restoring).await {
             Ok(comparison) => return Ok(comparison),
@@ -253,43 +256,6 @@ impl RestoreJob<'_> {
         self.plan.settings().is_copy()
     }
 
-    /// Sends the archive with several chunks in flight. Returns the stream as the server has loaded it.
-    async fn send(
-        &self,
-        source: UploadSource,
-        transfer: &mut RestoreTransfer,
-    ) -> Result<StreamInfo> {
-        let (stream, progress) = (&self.plan.stream, self.progress);
-        let failed = |error| restore_error(stream, "sending", error);
-        progress.phase("sending", source.total);
-        let chunk_bytes = Arc::new(AtomicUsize::new(transfer.chunk_bytes()));
-        let mut chunks = source.start(Arc::clone(&chunk_bytes));
-        let mut sent = 0;
-        while let Some(chunk) = chunks.recv().await {
-            let chunk = chunk.map_err(|source| BackupError::Io {
-                what: String::from("reading the backup"),
-                source,
-            })?;
-            sent += chunk.len() as u64;
-            transfer.send(chunk).await.map_err(failed)?;
-            chunk_bytes.store(transfer.chunk_bytes(), Ordering::Relaxed);
-            progress.done(sent);
-        }
-        progress.phase("loading", None);
-        let mut loaded = pin!(transfer.finish());
-        let began = Instant::now();
-        loop {
-            tokio::select! {
-                loaded = &mut loaded => return loaded.map_err(failed),
-                () = pause_for(REPORT_INTERVAL) => progress.note(&format!(
-                    "{stream}: the server received everything but has not responded for {:.0?}: it is loading the \
-                     stream, or the node of a replica is down",
-                    began.elapsed()
-                )),
-            }
-        }
-    }
-
     /// Compares the message count and last sequence that the server reports right after loading.
     ///
     /// The last sequence may be that of the archive or that of its index, which older servers ignore. Clients may
@@ -322,14 +288,4 @@ impl RestoreJob<'_> {
 /// Whether a restore was rejected for lack of storage, and has left nothing.
 fn lacks_room(failure: &BackupError) -> bool {
     matches!(failure, BackupError::Request { source, .. } if source.lacks_storage())
-}
-
-/// Converts the error of a restore request. Distinguishes a name in use from all other failures.
-fn restore_error(stream: &str, doing: &str, error: RequestError) -> BackupError {
-    let code = error.err_code();
-    if code.is_some_and(|code| NAME_IN_USE.contains(&code)) {
-        let stream = stream.to_owned();
-        return BackupError::StreamExists(stream);
-    }
-    BackupError::request(format!("{doing} {stream}"))(error)
 }

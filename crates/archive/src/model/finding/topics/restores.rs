@@ -35,6 +35,8 @@ topics! {
     KEPT_STREAM_LACKS_DATA: Incomplete = "kept-stream-lacks-data";
     /// A mirror or source can skip or repeat messages, or receives none.
     BROKEN_COPY: Incomplete = "broken-copy";
+    /// The replicas of a restored stream differ in something that a server acts on after an election.
+    UNEQUAL_REPLICAS: Incomplete = "unequal-replicas";
     /// A restored consumer has another position or deliver subject than the saved one, or misses jobs.
     CHANGED_CONSUMER: Incomplete = "changed-consumer";
     /// The restored stream lacks a size limit that it had.
