@@ -1,6 +1,7 @@
 //! Writes archives in both formats. The messages are read from another archive.
 
 use std::io::Write;
+use std::num::NonZeroU64;
 use std::path::Path;
 
 use flate2::Compression;
@@ -72,8 +73,23 @@ pub fn write_message_archive<W: Write + Send + 'static>(
     output: W,
     on_message: &mut dyn FnMut(&Message<'_>),
 ) -> Result<W> {
-    let mut writer =
-        MessageArchiveWriter::begin(output, stream.state, stream.consumers, stream.made_at_ns)?;
+    write_message_frames(stream, NonZeroU64::MAX, output, on_message)
+}
+
+/// A frame has at most `entries_per_frame` messages and consumers.
+pub(crate) fn write_message_frames<W: Write + Send + 'static>(
+    stream: Stream<'_>,
+    entries_per_frame: NonZeroU64,
+    output: W,
+    on_message: &mut dyn FnMut(&Message<'_>),
+) -> Result<W> {
+    let mut writer = MessageArchiveWriter::begin_framed(
+        output,
+        stream.state,
+        stream.consumers,
+        stream.made_at_ns,
+        entries_per_frame,
+    )?;
     stream.write_messages(on_message, &mut |message| writer.message(message))?;
     writer.finish()
 }

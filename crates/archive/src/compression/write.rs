@@ -1,5 +1,5 @@
 //! Writes S2 frames of 1 MiB. Servers restore them faster than the smaller frames that they write themselves.
-//! Compression runs on its own thread, so that one core reads while another one compresses.
+//! Compression runs on its own thread, so that one core reads while another one compresses. The output is flushed after each frame.
 
 use std::io::{self, Write};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -31,8 +31,8 @@ impl<W: Write + Send + 'static> FrameWriter<W> {
             let mut compressor = Compressor::default();
             while let Ok(data) = frames.recv() {
                 write_frame(&mut output, &data, compressor.compress(&data).as_deref())?;
+                output.flush()?;
             }
-            output.flush()?;
             Ok(output)
         };
         let builder = thread::Builder::new().name(String::from("compress"));
@@ -44,7 +44,8 @@ impl<W: Write + Send + 'static> FrameWriter<W> {
     }
 
     fn send_frame(&mut self) -> io::Result<()> {
-        let data = std::mem::replace(&mut self.data, Vec::with_capacity(FRAME_BYTES));
+        let next = Vec::with_capacity(self.data.len());
+        let data = std::mem::replace(&mut self.data, next);
         let sent = self.frames.as_ref().map(|frames| frames.send(data));
         match sent {
             Some(Ok(())) => Ok(()),
@@ -55,10 +56,16 @@ impl<W: Write + Send + 'static> FrameWriter<W> {
         }
     }
 
-    pub(crate) fn finish(mut self) -> io::Result<W> {
-        if !self.data.is_empty() {
-            self.send_frame()?;
+    /// Ends the current frame before it is full.
+    pub(crate) fn end_frame(&mut self) -> io::Result<()> {
+        if self.data.is_empty() {
+            return Ok(());
         }
+        self.send_frame()
+    }
+
+    pub(crate) fn finish(mut self) -> io::Result<W> {
+        self.end_frame()?;
         self.stop()
     }
 }

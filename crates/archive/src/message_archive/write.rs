@@ -1,6 +1,7 @@
 //! Writes a message archive: the state, the consumers, the messages and the closing entry.
 
 use std::io::Write;
+use std::num::NonZeroU64;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -17,6 +18,8 @@ pub struct MessageArchiveWriter<W> {
     output: FrameWriter<W>,
     header: Vec<u8>,
     made_at_ns: i64,
+    entries: u64,
+    entries_per_frame: NonZeroU64,
 }
 
 fn failed() -> impl FnOnce(std::io::Error) -> ArchiveError {
@@ -35,10 +38,22 @@ impl<W: Write + Send + 'static> MessageArchiveWriter<W> {
         consumers: &[Consumer],
         made_at_ns: i64,
     ) -> Result<Self> {
+        Self::begin_framed(output, state, consumers, made_at_ns, NonZeroU64::MAX)
+    }
+
+    pub(crate) fn begin_framed(
+        output: W,
+        state: &StreamState,
+        consumers: &[Consumer],
+        made_at_ns: i64,
+        entries_per_frame: NonZeroU64,
+    ) -> Result<Self> {
         let mut writer = Self {
             output: FrameWriter::start(output).map_err(failed())?,
             header: Vec::new(),
             made_at_ns,
+            entries: 0,
+            entries_per_frame,
         };
         writer.output.write_all(MAGIC).map_err(failed())?;
         let state = StreamState {
@@ -77,6 +92,10 @@ impl<W: Write + Send + 'static> MessageArchiveWriter<W> {
         entry.put_header(&mut self.header);
         for part in [&self.header, entry.headers, entry.payload] {
             self.output.write_all(part).map_err(failed())?;
+        }
+        self.entries += 1;
+        if self.entries % self.entries_per_frame == 0 {
+            self.output.end_frame().map_err(failed())?;
         }
         Ok(())
     }

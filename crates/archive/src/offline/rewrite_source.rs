@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
+use std::num::NonZeroU64;
 use std::path::Path;
 use std::thread;
 
@@ -14,7 +15,7 @@ use super::error::{OfflineError, Result};
 use super::info::deleted;
 use crate::files::sync_file;
 use crate::model::config::{ConsumerConfig, StreamConfig};
-use crate::write::{IndexFile, write_tar_with};
+use crate::write::{IndexFile, write_message_frames, write_tar_with};
 use crate::{
     Archive, ArchiveFormat, Consumer, Level, Message, MessageTotals, ReadCallback, Scan, Sequences,
     Stream, StreamMeta, StreamState, is_valid_name, time_text, write_message_archive, write_tar,
@@ -131,6 +132,16 @@ impl RewriteSource {
     /// Writes the smallest block archive: the messages, the consumers and the configuration, without an index.
     pub fn write_compact<W: Write + Send + 'static>(&self, output: W) -> Result<W> {
         let written = write_tar_with(self.stream(), IndexFile::Omitted, output, &mut |_| {});
+        Ok(written?)
+    }
+
+    /// Writes a message archive with a limited number of messages and consumers in each frame. The output is flushed after each.
+    pub fn write_small_frames<W: Write + Send + 'static>(
+        &self,
+        entries_per_frame: NonZeroU64,
+        output: W,
+    ) -> Result<W> {
+        let written = write_message_frames(self.stream(), entries_per_frame, output, &mut |_| {});
         Ok(written?)
     }
 

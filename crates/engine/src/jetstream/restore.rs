@@ -138,6 +138,10 @@ impl RestoreTransfer {
         self.chunk_bytes
     }
 
+    pub(crate) fn chunks_in_flight(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// Sends a chunk. Waits for earlier responses first if too many chunks are in flight.
     ///
     /// # Errors

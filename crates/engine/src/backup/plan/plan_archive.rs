@@ -255,6 +255,11 @@ impl RestorePlan {
         self.sources.has_index() && self.replicas() > 1
     }
 
+    /// Whether the server writes each message to its disk while it receives the archive.
+    pub(crate) fn needs_pace(&self) -> bool {
+        self.format == ArchiveFormat::Message && !self.settings().is_in_memory()
+    }
+
     /// Returns why the archive cannot be sent as it is.
     fn find_rewrite_reason(
         &self,
@@ -323,6 +328,7 @@ impl RestorePlan {
                 scan.format == ArchiveFormat::Block && scan.indexed_sequence == 0,
                 "a server with encryption can reject its empty block",
             ),
+            (self.needs_pace(), "a slow disk needs small frames"),
             (!is_s2_file, "servers accept S2 frames only"),
         ];
         let applicable = reasons.iter().find(|(applies, _)| *applies);

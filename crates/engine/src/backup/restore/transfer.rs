@@ -2,14 +2,15 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use lifeboat_wait::pause_for;
+use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::creation_time::{Disagreement, share_creation_time};
-use super::upload_source::UploadSource;
+use super::pace::Pace;
+use super::upload_source::{ChunkLimit, UploadSource};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{RequestError, RestoreTransfer, StreamInfo};
@@ -26,17 +27,23 @@ impl RestoreJob<'_> {
         let (stream, progress) = (&self.plan.stream, self.progress);
         let failed = |error| restore_error(stream, "sending", error);
         progress.phase("sending", source.total);
-        let chunk_bytes = Arc::new(AtomicUsize::new(transfer.chunk_bytes()));
-        let mut chunks = source.start(Arc::clone(&chunk_bytes));
+        let (mut pace, began) = (Pace::default(), Instant::now());
+        let limit_of = |transfer: &RestoreTransfer, pace: &Pace| ChunkLimit {
+            bytes: transfer.chunk_bytes(),
+            frames: pace.frames_per_chunk(began.elapsed()),
+        };
+        let limit = Arc::new(Mutex::new(limit_of(transfer, &pace)));
+        let mut chunks = source.start(Arc::clone(&limit));
         let mut sent = 0;
         while let Some(chunk) = chunks.recv().await {
             let chunk = chunk.map_err(|source| BackupError::Io {
                 what: String::from("reading the backup"),
                 source,
             })?;
-            sent += chunk.len() as u64;
-            transfer.send(chunk).await.map_err(failed)?;
-            chunk_bytes.store(transfer.chunk_bytes(), Ordering::Relaxed);
+            sent += chunk.bytes.len() as u64;
+            transfer.send(chunk.bytes).await.map_err(failed)?;
+            pace.record(chunk.frames, transfer.chunks_in_flight());
+            *limit.lock() = limit_of(transfer, &pace);
             progress.done(sent);
         }
         progress.phase("loading", None);

@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::io::{self, Read as _, Write};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
+use super::pace::MESSAGES_PER_FRAME;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::upload_form::ArchiveChoice;
@@ -31,6 +32,22 @@ enum Data {
     File(File),
     Rewritten(Box<RewriteSource>, ArchiveFormat),
     Compact(Box<RewriteSource>),
+    /// A message archive for a disk: see [`super::pace`].
+    Paced(Box<RewriteSource>),
+}
+
+pub(super) struct Chunk {
+    pub(super) bytes: Bytes,
+    /// The number of frames that end in it, if the archive is written again.
+    pub(super) frames: u64,
+}
+
+/// The most that the next chunks may have.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ChunkLimit {
+    pub(super) bytes: usize,
+    /// It applies only to a paced archive.
+    pub(super) frames: u64,
 }
 
 impl UploadSource {
@@ -65,6 +82,7 @@ impl UploadSource {
         })?;
         let data = match (plan.upload.form.archive, plan.format) {
             (ArchiveChoice::Compact, ArchiveFormat::Block) => Data::Compact(Box::new(source)),
+            _ if plan.needs_pace() => Data::Paced(Box::new(source)),
             (_, format) => Data::Rewritten(Box::new(source), format),
         };
         Ok(Self {
@@ -74,26 +92,28 @@ impl UploadSource {
         })
     }
 
-    /// Starts to produce chunks. Each chunk has the size that `chunk_bytes` has at that moment.
-    pub(crate) fn start(self, chunk_bytes: Arc<AtomicUsize>) -> Receiver<io::Result<Bytes>> {
+    /// Starts to produce chunks. Each chunk keeps to the `limit` of that moment.
+    pub(super) fn start(self, limit: Arc<Mutex<ChunkLimit>>) -> Receiver<io::Result<Chunk>> {
         let (send, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let mut output = ChunkWriter {
             send: send.clone(),
             chunk: Vec::new(),
-            chunk_bytes,
+            frames: 0,
+            is_paced: matches!(self.data, Data::Paced(_)),
+            limit,
         };
         lifeboat_wait::spawn_blocking(move || {
-            let result = match self.data {
-                Data::File(mut file) => output.copy(&mut file).and_then(|()| output.send_chunk()),
+            let written = match self.data {
+                Data::File(mut file) => output.copy(&mut file).map(|()| output),
                 Data::Rewritten(source, format) => source
                     .write(format, output, &mut |_| {})
-                    .map_err(io::Error::other)
-                    .and_then(|mut output| output.send_chunk()),
-                Data::Compact(source) => source
-                    .write_compact(output)
-                    .map_err(io::Error::other)
-                    .and_then(|mut output| output.send_chunk()),
+                    .map_err(io::Error::other),
+                Data::Compact(source) => source.write_compact(output).map_err(io::Error::other),
+                Data::Paced(source) => source
+                    .write_small_frames(MESSAGES_PER_FRAME, output)
+                    .map_err(io::Error::other),
             };
+            let result = written.and_then(|mut output| output.send_chunk());
             if let Err(error) = result {
                 // The receiver may have been dropped, which ends up here as an error too.
                 let _dropped = send.blocking_send(Err(error));
@@ -104,14 +124,16 @@ impl UploadSource {
 }
 
 struct ChunkWriter {
-    send: Sender<io::Result<Bytes>>,
+    send: Sender<io::Result<Chunk>>,
     chunk: Vec<u8>,
-    chunk_bytes: Arc<AtomicUsize>,
+    frames: u64,
+    is_paced: bool,
+    limit: Arc<Mutex<ChunkLimit>>,
 }
 
 impl ChunkWriter {
     fn size(&self) -> usize {
-        self.chunk_bytes.load(Ordering::Relaxed).max(1)
+        self.limit.lock().bytes.max(1)
     }
 
     fn copy(&mut self, file: &mut File) -> io::Result<()> {
@@ -133,7 +155,10 @@ impl ChunkWriter {
         if self.chunk.is_empty() {
             return Ok(());
         }
-        let chunk = Bytes::from(std::mem::take(&mut self.chunk));
+        let chunk = Chunk {
+            bytes: Bytes::from(std::mem::take(&mut self.chunk)),
+            frames: std::mem::take(&mut self.frames),
+        };
         self.send
             .blocking_send(Ok(chunk))
             .map_err(|_| io::Error::other("the restore has ended"))
@@ -152,7 +177,12 @@ impl Write for ChunkWriter {
         Ok(count)
     }
 
+    /// A frame has ended.
     fn flush(&mut self) -> io::Result<()> {
+        self.frames += 1;
+        if self.is_paced && self.frames >= self.limit.lock().frames {
+            self.send_chunk()?;
+        }
         Ok(())
     }
 }

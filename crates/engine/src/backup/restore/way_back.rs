@@ -19,6 +19,8 @@ use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
+use crate::jetstream::RequestError;
+use lifeboat_archive::internal::Consumer;
 use lifeboat_archive::internal::model::config::StreamConfig;
 
 /// How often the unchanged stream is sent, because a rejection can be temporary.
@@ -37,6 +39,7 @@ const BASIC_FIELDS: [&str; 7] = [
 /// What a stream gives up, so that a server accepts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Concession {
+    /// For the stream and its consumers, so that a block archive can be sent.
     FileStorage,
     /// One replica, on any server.
     SingleReplica,
@@ -64,6 +67,7 @@ const FORMS: [&[Concession]; 5] = [
 struct Form {
     config: Map<String, Value>,
     has_consumers: bool,
+    has_consumers_in_memory: bool,
 }
 
 impl Form {
@@ -80,6 +84,7 @@ impl Form {
         match concession {
             Concession::FileStorage => {
                 config.insert(String::from("storage"), Value::from("file"));
+                self.has_consumers_in_memory = false;
             }
             Concession::SingleReplica => {
                 config.insert(String::from("num_replicas"), Value::from(1));
@@ -116,15 +121,19 @@ impl Form {
         }
         if self.has_consumers && !other.has_consumers {
             differences.push(String::from("it has no consumers"));
+        } else if self.has_consumers_in_memory && !other.has_consumers_in_memory {
+            differences.push(String::from("its consumers in memory have file storage"));
         }
         differences
     }
 }
 
-/// Whether the server has rejected the stream, so that another form can help. A timeout shows nothing of the kind.
+/// Whether the server has rejected the stream or aborted its upload, so that another form can help. A timeout shows nothing of the kind.
 fn is_rejected(failure: &BackupError) -> bool {
-    matches!(failure, BackupError::Request { source, .. } 
-        if source.is_rejection() || source.lacks_storage())
+    matches!(failure, BackupError::Request { source, .. }
+        if source.is_rejection()
+            || source.lacks_storage()
+            || matches!(source, RequestError::RestoreAborted(_)))
         || matches!(
             failure,
             BackupError::ContentMismatch { .. } | BackupError::ConsumerMissing { .. }
@@ -142,6 +151,7 @@ impl RestoreJob<'_> {
         let original = Form {
             config: backup.config()?.clone(),
             has_consumers: !backup.consumers.is_empty(),
+            has_consumers_in_memory: backup.consumers.iter().any(Consumer::is_in_memory),
         };
         let mut attempt = 1;
         let failure = loop {
@@ -187,6 +197,13 @@ impl RestoreJob<'_> {
             every_replica: self.options.every_replica,
             ..RestoreOptions::default()
         };
+        let mut backup = backup.clone();
+        if !form.has_consumers_in_memory {
+            for consumer in &mut backup.consumers {
+                consumer.config.shift_remove("mem_storage");
+            }
+        }
+        let backup = &backup;
         let plan = self.plan_form(backup, form, &options).await?;
         let job = RestoreJob {
             backup,
@@ -241,6 +258,7 @@ mod tests {
         let original = Form {
             config: config.as_object().unwrap().clone(),
             has_consumers: true,
+            has_consumers_in_memory: false,
         };
         assert_eq!(original.differences(&original), [""; 0]);
         let simplest = original.with(FORMS[4]);
