@@ -7,7 +7,7 @@ use crate::jetstream::{Connection, Exporter, RequestError, StreamState, Upstream
 use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::model::copy_configs;
 use lifeboat_archive::internal::model::effects::exact_header;
-use lifeboat_archive::internal::offline::is_mirror;
+use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
 pub(crate) use lifeboat_archive::internal::offline::short_hash;
 
 /// The header in which a stream with sources records where a message came from.
@@ -28,8 +28,8 @@ pub(crate) struct UpstreamName<'a> {
 pub(crate) struct SourcePosition {
     /// Its sequence in the upstream.
     pub(crate) sequence: u64,
-    /// The filters of the source, separated by form feeds. Servers keep a position for each such text.
-    pub(crate) filters: Option<String>,
+    /// See [`mapping_of`]. Servers before 2.10 do not record it.
+    pub(crate) mapping: Option<String>,
     /// The [`short_hash`] of the upstream's creation time. Servers record it from 2.15 on.
     pub(crate) identity: Option<String>,
 }
@@ -144,12 +144,22 @@ impl SourcePosition {
         if fields.next()?.split(":C=").next()? != key {
             return None;
         }
+        let sequence = fields.next()?.parse().ok()?;
+        let mapping = fields.next().zip(fields.next());
         Some(Self {
-            sequence: fields.next()?.parse().ok()?,
-            filters: fields.next().map(str::to_owned),
-            identity: fields.nth(2).map(str::to_owned),
+            sequence,
+            mapping: mapping.map(|(filters, destinations)| format!("{filters} {destinations}")),
+            identity: fields.nth(1).map(str::to_owned),
         })
     }
+}
+
+/// Returns the filters and the destinations of a source, as its headers have them. A stream can read one upstream through several
+/// sources that differ in either, and servers keep a position for each.
+pub(crate) fn mapping_of(source: &Value) -> String {
+    let key = SourcePositions::key(source);
+    let (_upstream, mapping) = key.split_once(' ').unwrap_or_default();
+    mapping.to_owned()
 }
 
 /// Returns the filters of a mirror or of one source. Servers allow no overlap between them.

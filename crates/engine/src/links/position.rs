@@ -5,7 +5,7 @@ use futures_util::StreamExt as _;
 use serde_json::Value;
 
 use super::judge::Position;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, mapping_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo, read_messages};
 use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_archive::internal::model::continuity::LastCopied;
@@ -103,7 +103,7 @@ pub(crate) async fn find_position(
     let position = |message: &StoredMessage| {
         let found = SourcePosition::parse(message.header(SOURCE_HEADER)?, key)?;
         let last = LastCopied::of_source(found.sequence, message, &copy.config);
-        let found = unless_filters_changed(found, copy, source);
+        let found = unless_mapping_changed(found, copy, source);
         Some(
             match message.sequence < state.last_seq && state.has_gaps() {
                 true => Copied::AtLeast(found),
@@ -138,16 +138,16 @@ pub(crate) async fn find_position(
     Ok(if is_searched { absent } else { Copied::Unknown })
 }
 
-/// A source that has got other filters begins at its start again. A start time is no sequence, so it is ahead of no upstream.
-fn unless_filters_changed(
+/// A source that has got other filters or destinations begins at its start again. A start time is no sequence, so it is ahead of no upstream.
+fn unless_mapping_changed(
     found: SourcePosition,
     copy: &StreamInfo,
     source: &Value,
 ) -> SourcePosition {
     let all = copy.settings().sources().iter();
     let mut own = all.filter(|one| UpstreamName::of(one) == UpstreamName::of(source));
-    let is_kept = (found.filters.as_ref())
-        .is_none_or(|filters| own.any(|one| filters_of(one).join("\x0c") == *filters));
+    let is_kept = (found.mapping.as_ref())
+        .is_none_or(|mapping| own.any(|source| mapping_of(source) == *mapping));
     let start = source["opt_start_seq"].as_u64().unwrap_or(0);
     SourcePosition {
         sequence: if is_kept {

@@ -8,7 +8,7 @@ use super::tail::{BackupEnd, Tail};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::digest;
-use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of};
+use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of, mapping_of};
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::continuity::Rules;
 use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
@@ -147,10 +147,10 @@ impl CopyLink {
     }
 
     fn read_copy(&self, copy: &StreamBackup) -> Result<Vec<CopiedEntry>> {
-        let filters = filters_of(&self.config).join("\u{c}");
+        let mapping = mapping_of(&self.config);
         let mut entries = Vec::new();
         Content::of(copy).for_each(|message| {
-            entries.extend(self.origin_of(message, &filters).map(|origin| CopiedEntry {
+            entries.extend(self.origin_of(message, &mapping).map(|origin| CopiedEntry {
                 sequence: message.sequence,
                 origin,
                 time_ns: message.time_ns,
@@ -160,14 +160,14 @@ impl CopyLink {
         Ok(entries)
     }
 
-    /// Several sources of a stream can have one upstream, and differ in their `filters`.
-    fn origin_of(&self, message: &Message<'_>, filters: &str) -> Option<u64> {
+    /// Several sources of a stream can have one upstream, and differ in their `mapping`.
+    fn origin_of(&self, message: &Message<'_>, mapping: &str) -> Option<u64> {
         if self.is_mirror() {
             return Some(message.sequence);
         }
         let position = SourcePosition::parse(message.header(SOURCE_HEADER)?, &self.upstream_key)?;
-        let is_own = position.filters.is_none_or(|own| own == filters);
-        is_own.then_some(position.sequence)
+        let is_of_link = position.mapping.is_none_or(|found| found == mapping);
+        is_of_link.then_some(position.sequence)
     }
 
     fn digest_of(&self, message: &Message<'_>) -> u64 {

@@ -49,7 +49,7 @@ impl Readable<'_> {
 /// A message of a source.
 struct Sourced {
     position: u64,
-    /// The filters with which it was copied.
+    /// The filters and destinations with which it was copied.
     entry: Option<String>,
     /// Whether it is the message that the upstream has there.
     fit: Fit,
@@ -287,7 +287,7 @@ impl<'a> ForkSearch<'a> {
             self.has_others = true;
             return Ok(false);
         };
-        let (position, entry) = (position.sequence, position.filters);
+        let (position, entry) = (position.sequence, position.mapping);
         let fit = match self.upstream.message_at(position).await? {
             Some(original) => {
                 LastCopied::of_source(position, copied, &self.copy.info.config).fit(&original)
