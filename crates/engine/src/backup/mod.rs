@@ -23,6 +23,7 @@ mod family;
 mod newer;
 mod options;
 mod overrides;
+mod preservation;
 mod progress;
 mod reservations;
 mod restore_job;

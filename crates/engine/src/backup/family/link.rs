@@ -5,6 +5,7 @@ use serde_json::{Map, Value};
 use super::entries::{CopiedEntry, CopyKind, Entry, UpstreamEntries};
 use super::realignment::{CopyContent, Realignment};
 use super::tail::{BackupEnd, Tail};
+use crate::backup::preservation::UpstreamSnapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::digest;
@@ -36,6 +37,7 @@ pub(crate) struct CopyLink {
 #[derive(Debug)]
 pub(crate) struct LinkedUpstream {
     pub(crate) link: CopyLink,
+    pub(crate) snapshot: UpstreamSnapshot,
     entries: UpstreamEntries,
 }
 
@@ -93,6 +95,10 @@ impl CopyLink {
         withdrawn: Sequences,
     ) -> Result<LinkedUpstream> {
         Ok(LinkedUpstream {
+            snapshot: UpstreamSnapshot {
+                content: upstream.clone(),
+                withdrawn: withdrawn.clone(),
+            },
             entries: UpstreamEntries {
                 withdrawn,
                 ..self.read_upstream(upstream)?

@@ -17,10 +17,11 @@ mod tail;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::catch_up::FollowerHealth;
+use super::preservation::{Removal, UpstreamSnapshot};
 use lifeboat_archive::internal::Sequences;
 
 pub(super) use link::{CopyLink, LinkedUpstream};
@@ -47,9 +48,19 @@ pub(crate) struct Family {
     pub(super) followers: Option<FollowerHealth>,
     /// Whether the stream has lost nothing, so that its backup is only an earlier snapshot.
     pub(super) is_intact: bool,
+    /// What the plan of the recovery has shown, and the user allows.
+    pub(super) shown_removal: Removal,
 }
 
 impl Family {
+    /// Returns what the upstreams have, by their keys.
+    pub(super) fn upstream_snapshots(&self) -> BTreeMap<String, UpstreamSnapshot> {
+        let upstreams = self.upstreams.iter();
+        upstreams
+            .map(|upstream| (upstream.link.upstream_key.clone(), upstream.snapshot.clone()))
+            .collect()
+    }
+
     /// Whether the merge fits the stream to the upstream with this key.
     pub(super) fn realigns(&self, upstream_key: &str) -> bool {
         let mut upstreams = self.upstreams.iter();

@@ -6,12 +6,14 @@ use serde_json::{Map, Value};
 
 use super::existing_content::{ExistingContent, SavedContent};
 use super::message_size::check_message_size;
+use super::removal::MergedStreams;
 use super::restore_plan::{Action, RestorePlan};
 use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::newer::{Merge, MergeReport, MergeRequest, Merged};
 use crate::backup::options::KeepNewer;
 use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
+use crate::backup::preservation::Removal;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories};
@@ -31,6 +33,13 @@ const MERGED: &str = "it is merged with the replaced stream";
 pub(crate) struct MergedRestore {
     pub(crate) backup: StreamBackup,
     pub(crate) plan: RestorePlan,
+}
+
+/// What a merge is expected to do.
+#[derive(Default)]
+struct MergeForecast {
+    findings: Findings,
+    removal: Removal,
 }
 
 impl RestorePlan {
@@ -148,11 +157,14 @@ impl RestorePlan {
         {
             self.newer.kept_end = existing.state.last_seq;
         }
-        if self.is_refused() || self.newer.family.is_some() {
+        if let Some(family) = &self.newer.family {
+            return self.show_removal(family.shown_removal.clone());
+        } else if self.is_refused() {
             return;
         }
 
-        let reason = if existing.state.bytes > MAX_FORECAST_BYTES {
+        // The user can accept only a removal that the plan has counted.
+        let reason = if existing.state.bytes > MAX_FORECAST_BYTES && !self.allows_removal() {
             String::from("the stream is too large to read twice")
         } else {
             match self
@@ -161,7 +173,8 @@ impl RestorePlan {
             {
                 Ok(forecast) => {
                     self.remove_provisional();
-                    self.add_provisional(forecast);
+                    self.add_provisional(forecast.findings);
+                    self.show_removal(forecast.removal);
                     return self.remove_repeated_findings();
                 }
                 Err(BackupError::NotRestorable { reasons, .. }) => {
@@ -183,16 +196,25 @@ impl RestorePlan {
         keeping: &KeepNewer,
         backup: &StreamBackup,
         overrides: &Overrides,
-    ) -> Result<Findings> {
+    ) -> Result<MergeForecast> {
         let scratch = Staging::create_transient(&std::env::temp_dir())?;
         let directory = scratch.path().join("existing");
         (keeping.back_up)(connection, &self.stream, &directory).await?;
         let merged = self
             .merge(connection, backup, Some(&directory), overrides)
             .await?;
-        Ok(merged
-            .map(|merged| merged.plan.newer.provisional)
-            .unwrap_or_default())
+        let Some(merged) = merged else {
+            return Ok(MergeForecast::default());
+        };
+        let streams = MergedStreams {
+            saved: &directory,
+            backup,
+            merged: &merged.backup,
+        };
+        Ok(MergeForecast {
+            removal: merged.plan.find_removal(connection, streams).await?,
+            findings: merged.plan.newer.provisional,
+        })
     }
 
     /// Merges the backup with the streams that killed replacements have saved, and with the one that was just `saved`. Returns

@@ -20,6 +20,8 @@ use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::{count, upstreams};
 use lifeboat_archive::internal::offline::BackupFiles;
 
+pub(crate) const NO_LONGER_EMPTY: &str = "it is no longer empty; stop its publishers";
+
 /// What happens to a stream that has messages, and only copies other streams, of which one is restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SurvivingCopies {
@@ -66,9 +68,13 @@ pub fn plan_lost_streams<'a>(
             } else {
                 plan.reject(
                     &name,
-                    String::from("it is no longer empty; stop its publishers"),
+                    String::from(NO_LONGER_EMPTY),
                 );
             }
+        }
+        for (_, stream) in plan.planned_mut() {
+            // A copy fills as soon as its upstream is restored.
+            stream.newer.requires_empty = !stream.settings().is_copy();
         }
         if !selection.kept.is_empty() {
             let kept = selection.kept.iter().map(|(name, stream)| {

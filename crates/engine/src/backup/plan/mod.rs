@@ -25,6 +25,7 @@ pub(super) mod plan_stream;
 mod plan_target;
 mod publishers;
 mod recreated_queue;
+pub(super) mod removal;
 mod renamed_copies;
 mod replace_check;
 pub(super) mod replaced_copies;

@@ -11,6 +11,7 @@ use super::upload_form::UploadPlan;
 use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
+use crate::backup::preservation::Removal;
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
@@ -142,6 +143,10 @@ pub(crate) struct NewerPlan {
     pub(crate) family: Option<Family>,
     /// The sequences that the merge has taken from a copy, so that it gets their messages once.
     pub(crate) withdrawn: Sequences,
+    /// What the plan says that the merge takes from the existing stream.
+    pub(crate) shown_removal: Removal,
+    /// Whether the existing stream may be replaced only while it has no message.
+    pub(crate) requires_empty: bool,
     /// What the result of the merge replaces.
     pub(crate) provisional: Findings,
 }

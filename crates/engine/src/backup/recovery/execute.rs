@@ -5,7 +5,7 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -161,7 +161,10 @@ impl Attempt<'_, '_> {
             ));
         }
         let _slots = slots.take(repair.backup.bytes()).await;
-        let mut options = repair.options(run_until(&self.stop, self.read_family()).await?);
+        // The last check of the restore reads the snapshots of the upstreams again.
+        let scratch = Staging::create_transient(self.plan.scratch.path())?;
+        let family = run_until(&self.stop, self.read_family(scratch.path())).await?;
+        let mut options = repair.options(family);
         let directory = self.progress.saved_directory(&repair.label);
         options.keep_old = Some(directory);
 
@@ -189,12 +192,8 @@ impl Attempt<'_, '_> {
     }
 
     /// Reads the upstreams as their repairs have left them.
-    async fn read_family(&self) -> Result<Family> {
+    async fn read_family(&self, scratch: &Path) -> Result<Family> {
         let mut family = self.repair.family.clone();
-        if self.repair.links.is_empty() {
-            return Ok(family);
-        }
-        let scratch = Staging::create_transient(self.plan.scratch.path())?;
         let mut snapshots = BTreeMap::new();
         for (number, UpstreamLink { link, upstream }) in self.repair.links.iter().enumerate() {
             let snapshot = match snapshots.entry(upstream) {
@@ -202,7 +201,7 @@ impl Attempt<'_, '_> {
                 Entry::Vacant(place) => {
                     let (address, directory) = (
                         &self.plan.upstreams[upstream],
-                        scratch.path().join(number.to_string()),
+                        scratch.join(number.to_string()),
                     );
                     place.insert(
                         take_snapshot(&address.connection, &address.name, &directory).await?,

@@ -20,6 +20,7 @@ use crate::backup::overrides::Overrides;
 use crate::backup::plan::plan_stream::{check_target, plan_stream};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
+use crate::backup::preservation::{Removal, Replacement};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::Connection;
@@ -133,6 +134,9 @@ impl Member<'_> {
             return Ok(outcome);
         }
 
+        family.shown_removal = self
+            .find_removal(&gathered.backup, &merged, &options.overrides, &family)
+            .await?;
         family.surviving_jobs = self.find_surviving_jobs(&merged)?;
         let mut repair = Repair {
             label: self.stream.label.clone(),
@@ -266,6 +270,28 @@ impl Member<'_> {
             Some(saved) => Ok(find_lowered(saved.config()?, &self.config()?)),
             None => Ok(Vec::new()),
         }
+    }
+
+    async fn find_removal(
+        &self,
+        backup: &StreamBackup,
+        merged: &Merged,
+        overrides: &Overrides,
+        family: &Family,
+    ) -> Result<Removal> {
+        let Some(running) = self.running.clone() else {
+            return Ok(Removal::default());
+        };
+        let replacement = Replacement {
+            running,
+            backup: backup.clone(),
+            merged: merged.backup.clone(),
+            config: overrides.apply(&self.config()?)?,
+            consumers: merged.backup.consumers.clone(),
+            replaced_consumer: None,
+            upstreams: family.upstream_snapshots(),
+        };
+        Box::pin(replacement.find_removal(&self.target.connection)).await
     }
 
     async fn merge(

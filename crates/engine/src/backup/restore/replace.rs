@@ -14,10 +14,13 @@ use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 
 use crate::backup::plan::kept_stream::MergedRestore;
+use crate::backup::plan::lost_streams::NO_LONGER_EMPTY;
+use crate::backup::plan::removal::MergedStreams;
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
+use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
 use crate::copies::UpstreamName;
 use crate::jetstream::{absolute, option_words};
@@ -180,6 +183,7 @@ impl RestoreJob<'_> {
         let checked = async {
             self.plan.check_unchanged(&guard.config)?;
             let merged = self.merge_newer(Some(directory)).await?;
+            self.check_removal(directory, merged.as_ref()).await?;
             self.check_deletion(&missing, chunk_probe).await?;
             Ok(merged)
         }
@@ -188,6 +192,25 @@ impl RestoreJob<'_> {
             fs::remove_dir_all(directory).map_err(BackupError::io("removing", directory))?;
         }
         checked
+    }
+
+    /// Checks that the replacement takes nothing from the `saved` stream that the user has not accepted.
+    async fn check_removal(&self, saved: &Path, merged: Option<&MergedRestore>) -> Result<()> {
+        let objection = if let Some(merged) = merged {
+            let streams = MergedStreams {
+                saved,
+                backup: self.backup,
+                merged: &merged.backup,
+            };
+            let removal = merged.plan.find_removal(self.connection, streams).await?;
+            self.plan.object_to(&removal)
+        } else if self.plan.newer.requires_empty {
+            let messages = StreamBackup::open_unhashed(saved).await?.scan.live;
+            (!messages.is_empty()).then(|| String::from(NO_LONGER_EMPTY))
+        } else {
+            None
+        };
+        objection.map_or(Ok(()), |objection| Err(self.refuse_deletion(&objection)))
     }
 
     /// Checks that the old stream may be deleted, given what its backup lacks.

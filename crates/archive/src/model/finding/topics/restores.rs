@@ -17,6 +17,8 @@ topics! {
     UNFITTING_COPY: Harm = "unfitting-copy";
     /// A renamed stream would take jobs out of a live queue.
     TAKES_LIVE_JOBS: Harm = "takes-live-jobs";
+    /// A repair would remove messages from the running stream, or let one of its consumers skip some.
+    TAKES_LIVE_MESSAGES: Harm = "takes-live-messages";
     /// The upstream of a replaced mirror or source does not respond, and can be a queue that has removed the copied messages.
     SILENT_UPSTREAM: Harm = "silent-upstream";
     /// Every message of the backup has expired, so the restored stream would be empty.
