@@ -590,7 +590,7 @@ cases! {
     #[ignore = "slow"]
     accepted_loss_stays_out_of_the_plan,
     restore_of_a_recreated_stream_names_what_can_be_lost,
-    empty_system_is_restored_without_a_terminal,
+    empty_system_is_restored_only_after_a_yes,
     journal_of_another_system_is_refused,
     journal_of_each_release_is_continued,
     #[ignore = "slow"]

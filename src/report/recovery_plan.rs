@@ -81,15 +81,6 @@ impl PlanReport {
             || !self.given_up.is_empty()
     }
 
-    pub(crate) fn only_creates(&self) -> bool {
-        !self.streams.is_empty()
-            && self.given_up.is_empty()
-            && self
-                .streams
-                .iter()
-                .all(|forecast| forecast.change == Change::Create)
-    }
-
     pub(crate) fn has_remarks(&self) -> bool {
         !self.refused().is_empty()
             || self

@@ -68,9 +68,7 @@ impl StreamRepairs<'_> {
             self.operator
                 .tell(&format!("{separator}{}", plan.report.text(self.triage)))?;
         }
-        // A restore onto empty servers can replace nothing.
-        let is_empty = work.len() == self.triage.streams.len() && plan.report.only_creates();
-        if needs_agreement && !is_empty {
+        if needs_agreement {
             self.operator.get_agreement("this plan").await?;
         }
         self.operator

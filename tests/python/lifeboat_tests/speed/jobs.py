@@ -46,7 +46,7 @@ TRANSFERS = [
     Job("restore account b LOGIN", delete_streams, SEND_CHUNKS),
     Job("restore account --repo repo LOGIN", delete_streams, SEND_CHUNKS),
     Job("audit --backups b --fail-on never LOGIN"),
-    Job("triage --apply --backups b SYSTEM LOGIN", delete_streams, SEND_CHUNKS),
+    Job("triage --apply --yes --backups b SYSTEM LOGIN", delete_streams, SEND_CHUNKS),
     Job("restore test b --artifacts out"),
     Job("verify b"),
     Job("info b"),

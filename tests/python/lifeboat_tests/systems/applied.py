@@ -77,12 +77,15 @@ async def restore_of_a_recreated_stream_names_what_can_be_lost(path: Path) -> No
         assert "Unknown: whatever was published to shop/ORDERS" in output, output
 
 
-async def empty_system_is_restored_without_a_terminal(path: Path) -> None:
+async def empty_system_is_restored_only_after_a_yes(path: Path) -> None:
     async with Servers(path, accounts=("shop",), has_operator=True) as servers:
         before = await fill(servers, has_copies=False)
         await servers.expect(0, f"backup system b {servers.logins()}")
         await servers.rebuild()
-        (await servers.run(f"{APPLY} {servers.logins()}")).expect(0, "came back")
+        command = f"{APPLY} {servers.logins()}"
+        (await servers.run(command)).expect(10, "needs a terminal, or --yes")
+        assert await read_all(servers) == {}
+        (await servers.run(f"{command} --yes")).expect(0, "came back")
         assert await read_all(servers) == before
 
 
