@@ -487,7 +487,7 @@ cases! {
     stream_that_began_again_follows_its_backup,
     old_disk_keeps_its_messages_and_gets_the_later_ones,
     newest_value_of_a_key_wins,
-    probe_of_a_killed_replacement_is_not_backed_up,
+    probe_of_a_killed_restore_is_ignored_and_deleted,
     mirror_that_is_ahead_of_a_new_stream_needs_the_plan,
     source_of_a_bucket_overwrites_no_newer_value,
     limits_evict_the_oldest_or_refuse_the_restore,

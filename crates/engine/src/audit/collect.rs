@@ -14,7 +14,7 @@ use crate::backup::{has_marker, withdrawn_subjects};
 use crate::jetstream::{
     Connection, ConsumerInfo, Load, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
 };
-use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX};
+use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
 
 /// Collects the state of an account and, through the system account, of each server's replicas.
 ///
@@ -27,8 +27,14 @@ pub fn observe<'a>(
 ) -> BoxFuture<'a, Result<Facts, RequestError>> {
     Box::pin(async move {
         let totals_before = connection.account_totals().await?;
-        let is_selected = |name: &str| filter.matches(placeholder_for(name).unwrap_or(name));
-        let listing = connection.list_streams(is_selected).await?;
+        // The totals of the account count the probe of a restore too.
+        let is_probe = |name: &str| name.starts_with(PLACEMENT_PROBE_PREFIX);
+        let is_selected =
+            |name: &str| is_probe(name) || filter.matches(placeholder_for(name).unwrap_or(name));
+        let mut listing = connection.list_streams(is_selected).await?;
+        let listed = (listing.infos.len() + listing.unresponsive.len()) as u64;
+        listing.infos.retain(|info| !is_probe(info.name()));
+        listing.unresponsive.retain(|stream| !is_probe(&stream.name));
         let totals_after = connection.account_totals().await?;
         let mut facts = convert_listing(listing);
         // Without a cluster, a stream's state does not contain the server's name.
@@ -38,7 +44,6 @@ pub fn observe<'a>(
                 stream.nodes = vec![server.clone()];
             }
         }
-        let listed = facts.streams.len() as u64;
         let (before, after) = (totals_before.usage.streams, totals_after.usage.streams);
         if !filter.has_patterns() && before.min(after) > listed {
             facts.check_unanswered(format!(

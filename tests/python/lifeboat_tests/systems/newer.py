@@ -248,7 +248,7 @@ async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
             assert await shop.streams() == ["ORDERS"]
 
 
-async def probe_of_a_killed_replacement_is_not_backed_up(path: Path) -> None:
+async def probe_of_a_killed_restore_is_ignored_and_deleted(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
         await shop.create("ORDERS")
@@ -257,6 +257,10 @@ async def probe_of_a_killed_replacement_is_not_backed_up(path: Path) -> None:
         await servers.expect(0, f"backup account b {SHOP}")
         saved = [entry.name for entry in (path / "b").iterdir() if entry.is_dir()]
         assert saved == ["ORDERS"]
+        await servers.expect(0, f"audit --backups b {SHOP} --allow-single-replica")
+
+        await servers.expect(0, f"restore account b {SHOP} --if-exists skip")
+        assert await shop.streams() == ["ORDERS"]
 
 
 async def republished_messages_are_added_once(path: Path) -> None:

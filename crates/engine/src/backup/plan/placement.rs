@@ -7,7 +7,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Map, Value, json};
 use tracing::debug;
 
-use crate::jetstream::{Connection, RequestError};
+use crate::jetstream::{Connection, RequestError, StreamInfo, StreamListing};
 pub use lifeboat_archive::internal::model::PLACEMENT_PROBE_PREFIX;
 use lifeboat_archive::internal::model::config::{Storage, StreamConfig};
 
@@ -158,4 +158,20 @@ pub(super) async fn create_and_delete(
         let _deleted = connection.delete_stream(name).await;
     }
     created.map(drop)
+}
+
+/// Deletes the probes that interrupted commands have left, because they reserve storage. Returns whether there was one.
+///
+/// A probe that responds has answered its question, so this does not disturb a command that is still running.
+pub(super) async fn delete_probes(connection: &Connection, streams: &mut StreamListing) -> bool {
+    let is_probe = |info: &mut StreamInfo| {
+        info.name().starts_with(PLACEMENT_PROBE_PREFIX) && info.state.messages == 0
+    };
+    let probes: Vec<_> = streams.infos.extract_if(.., is_probe).collect();
+    for probe in &probes {
+        if let Err(error) = connection.delete_stream(probe.name()).await {
+            debug!(%error, stream = probe.name(), "a probe was not deleted");
+        }
+    }
+    !probes.is_empty()
 }

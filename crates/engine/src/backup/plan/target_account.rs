@@ -8,7 +8,7 @@ use semver::Version;
 use serde_json::{Map, Value};
 use tokio::sync::{Mutex, OnceCell};
 
-use super::placement::{Placement, check_placement};
+use super::placement::{Placement, check_placement, delete_probes};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::subject_guard::placeholder_of;
 use crate::copies::UpstreamName;
@@ -63,8 +63,11 @@ impl TargetAccount {
 
     async fn fetch_after(connection: &Connection, loading: AccountLoading) -> Result<Self> {
         let failed = || BackupError::request("reading the streams and limits of the account");
-        let totals = connection.wait_account_totals().await.map_err(failed())?;
-        let streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        let mut totals = connection.wait_account_totals().await.map_err(failed())?;
+        let mut streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        if delete_probes(connection, &mut streams).await {
+            totals = connection.wait_account_totals().await.map_err(failed())?;
+        }
         Ok(Self {
             subjects: SubjectIndex::of(&streams.infos),
             origin: connection.origin(&streams.infos).await,
