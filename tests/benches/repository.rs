@@ -25,7 +25,12 @@ const STREAMS: u64 = 200;
 /// How long each rate is measured.
 const SECONDS: u64 = 15;
 /// Messages per second, and whether the server is distant.
-const RATES: [(u64, bool); 4] = [(5000, false), (10_000, false), (25_000, false), (5000, true)];
+const RATES: [(u64, bool); 4] = [
+    (5000, false),
+    (10_000, false),
+    (25_000, false),
+    (5000, true),
+];
 
 #[tokio::main]
 async fn main() {
@@ -40,9 +45,7 @@ async fn main() {
     }
     if selects("rate") {
         let has = |word: &str| words.iter().any(|own| own == word);
-        let chosen = words
-            .get(1)
-            .map(|_| vec![(number(0), has("distant"))]);
+        let chosen = words.get(1).map(|_| vec![(number(0), has("distant"))]);
         for (rate, is_distant) in chosen.unwrap_or(RATES.into()) {
             let mut bench = Bench::start().await;
             println!("round trip of 20 ms: {is_distant}");

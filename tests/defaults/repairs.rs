@@ -29,3 +29,11 @@ cases! {
     outdated_values_of_an_old_disk_are_not_missed,
     point_before_the_purge_of_a_filtered_queue_is_held,
 }
+
+cases! {
+    preserved:
+    sources_that_differ_in_their_destinations_both_stay,
+    only_copies_leave_if_the_user_accepts_their_count,
+    removal_that_begins_after_the_plan_stops_the_repair,
+    empty_stream_that_fills_after_the_plan_is_kept,
+}

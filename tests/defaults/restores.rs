@@ -30,3 +30,19 @@ cases! {
     replacement_names_the_default_value_of_a_setting,
     missing_permission_is_named_once_for_all_streams,
 }
+
+cases! {
+    elections:
+    #[ignore = "slow"]
+    replicas_agree_on_their_creation_on_three_nodes,
+    source_copies_nothing_twice_on_three_nodes,
+    #[ignore = "slow"]
+    replica_with_another_creation_time_is_named_on_three_nodes,
+}
+
+cases! {
+    slow_disks:
+    small_messages_are_sent_in_many_chunks,
+    #[ignore = "slow"]
+    stream_returns_although_each_message_archive_stalls,
+}

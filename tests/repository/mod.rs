@@ -1,12 +1,12 @@
 //! Tests of repositories, through the command line and with real servers. Those in `needs_s3` use a real S3 server.
 
 mod background;
-mod leader_reads;
 mod context;
 mod credentials;
 mod faults;
 mod incidents;
 mod large_parts;
+mod leader_reads;
 mod lookalikes;
 mod needs_s3;
 mod outages;

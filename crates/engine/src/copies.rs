@@ -7,8 +7,8 @@ use crate::jetstream::{Connection, Exporter, RequestError, StreamState, Upstream
 use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::model::copy_configs;
 use lifeboat_archive::internal::model::effects::exact_header;
-use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
 pub(crate) use lifeboat_archive::internal::offline::short_hash;
+use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";

@@ -1,11 +1,11 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
-mod second_connection;
 mod container_engine;
 mod continuous;
 mod denied;
 mod leaf;
 mod logins;
+mod second_connection;
 mod tls;
 
 use std::fs;

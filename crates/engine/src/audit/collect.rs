@@ -34,7 +34,9 @@ pub fn observe<'a>(
         let mut listing = connection.list_streams(is_selected).await?;
         let listed = (listing.infos.len() + listing.unresponsive.len()) as u64;
         listing.infos.retain(|info| !is_probe(info.name()));
-        listing.unresponsive.retain(|stream| !is_probe(&stream.name));
+        listing
+            .unresponsive
+            .retain(|stream| !is_probe(&stream.name));
         let totals_after = connection.account_totals().await?;
         let mut facts = convert_listing(listing);
         // Without a cluster, a stream's state does not contain the server's name.

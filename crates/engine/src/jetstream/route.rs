@@ -147,7 +147,11 @@ impl Connection {
             Some(_) | None => {}
         }
         let (settings, server) = (self.settings(), self.client().server_info());
-        let opening = Box::pin(RawClient::open(settings, &server, self.client().new_inbox()));
+        let opening = Box::pin(RawClient::open(
+            settings,
+            &server,
+            self.client().new_inbox(),
+        ));
         let opened = timeout(self.request_timeout() / 2, opening).await;
         let opened = opened.unwrap_or_else(|elapsed| Err(elapsed.into()));
         let opened = opened.map_err(|error| settings.unreachable(error.to_string()));

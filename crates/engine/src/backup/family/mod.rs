@@ -57,7 +57,12 @@ impl Family {
     pub(super) fn upstream_snapshots(&self) -> BTreeMap<String, UpstreamSnapshot> {
         let upstreams = self.upstreams.iter();
         upstreams
-            .map(|upstream| (upstream.link.upstream_key.clone(), upstream.snapshot.clone()))
+            .map(|upstream| {
+                (
+                    upstream.link.upstream_key.clone(),
+                    upstream.snapshot.clone(),
+                )
+            })
             .collect()
     }
 

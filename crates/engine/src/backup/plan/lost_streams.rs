@@ -66,10 +66,7 @@ pub fn plan_lost_streams<'a>(
             if selection.copies.contains(name.as_str()) {
                 plan.findings.add(topics::REPLACEMENT, format!("{name} is saved and replaced too, because it would be ahead of its restored upstream"));
             } else {
-                plan.reject(
-                    &name,
-                    String::from(NO_LONGER_EMPTY),
-                );
+                plan.reject(&name, String::from(NO_LONGER_EMPTY));
             }
         }
         for (_, stream) in plan.planned_mut() {

@@ -88,9 +88,13 @@ impl Progress<'_> {
     fn count_matching(&self, consumer: &Consumer, messages: &Sequences) -> Result<u64> {
         let filters = filter_patterns(&consumer.config);
         let mut matching = 0;
-        read(self.running, &(messages & &self.running.scan.live), |message| {
-            matching += u64::from(filters.iter().any(|filter| filter.matches(message.subject)));
-        })?;
+        read(
+            self.running,
+            &(messages & &self.running.scan.live),
+            |message| {
+                matching += u64::from(filters.iter().any(|filter| filter.matches(message.subject)));
+            },
+        )?;
         Ok(matching)
     }
 }

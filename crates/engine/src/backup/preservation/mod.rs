@@ -77,8 +77,8 @@ impl Replacement {
         })
     }
 
-    fn compare(self, reports: &[ConsumerInfo]) -> Result<Comparison> {
-        let mut links = Links::of(&self.config, self.upstreams);
+    fn compare(&self, reports: &[ConsumerInfo]) -> Result<Comparison> {
+        let mut links = Links::of(&self.config, &self.upstreams);
         let pairing = Pairing::find(&self.running, &self.merged, &links)?;
         let progress = Progress {
             running: &self.running,

@@ -21,7 +21,11 @@ pub(super) struct Pairing {
 }
 
 impl Pairing {
-    pub(super) fn find(running: &StreamBackup, merged: &StreamBackup, links: &Links) -> Result<Self> {
+    pub(super) fn find(
+        running: &StreamBackup,
+        merged: &StreamBackup,
+        links: &Links,
+    ) -> Result<Self> {
         let mut in_place = find_equal_ranges(running, merged)?;
         let mut open = HashMap::<_, VecDeque<Record>>::new();
         read(running, &(&running.scan.live - &in_place), |message| {
@@ -62,7 +66,9 @@ fn find_equal_ranges(running: &StreamBackup, merged: &StreamBackup) -> Result<Se
     for stream in [running, merged] {
         read(stream, &shared, |message| {
             let [digest, ..] = message_digest(message);
-            *differences.entry(message.sequence / RANGE_LENGTH).or_default() ^= digest;
+            *differences
+                .entry(message.sequence / RANGE_LENGTH)
+                .or_default() ^= digest;
         })?;
     }
     differences.retain(|_, difference| *difference != 0);

@@ -86,6 +86,12 @@ pub(super) fn drop_second_copies(
 
 fn samenesses_of(record: &Record) -> impl Iterator<Item = Sameness> + use<> {
     let content = record.content;
-    let copy = record.origin.map(|origin| Sameness::Copy { origin, content });
-    record.publish.map(Sameness::Publish).into_iter().chain(copy)
+    let copy = record
+        .origin
+        .map(|origin| Sameness::Copy { origin, content });
+    record
+        .publish
+        .map(Sameness::Publish)
+        .into_iter()
+        .chain(copy)
 }

@@ -31,7 +31,9 @@ impl Removal {
             let consumers = self.skipped.iter();
             let consumers = consumers.map(|(name, messages)| format!("{name} {messages}"));
             let consumers = list_names(consumers.collect::<Vec<_>>());
-            parts.push(format!("let consumers skip unfinished messages: {consumers}"));
+            parts.push(format!(
+                "let consumers skip unfinished messages: {consumers}"
+            ));
         }
         (!parts.is_empty()).then(|| format!("the repair would {}", parts.join(", and ")))
     }

@@ -48,7 +48,8 @@ fn copied(sequence: u64, origin: u8, destination: &'static str) -> Stored {
 }
 
 fn worker(delivered: u64, pending: &[u64]) -> Consumer {
-    let config = json!({ "durable_name": "worker", "ack_policy": "explicit", "filter_subject": "orders.>" });
+    let config =
+        json!({ "durable_name": "worker", "ack_policy": "explicit", "filter_subject": "orders.>" });
     let delivery = |sequence: &u64| Pending {
         sequence: *sequence,
         time_ns: 0,
@@ -99,7 +100,8 @@ fn archive(directory: &TempDir, name: &str, messages: &[Stored]) -> StreamBackup
 impl Case {
     fn new(running: &[Stored], backup: &[Stored], merged: &[Stored]) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let source = |dest| json!({ "name": "EU", "subject_transforms": [{ "src": "eu.>", "dest": dest }] });
+        let source =
+            |dest| json!({ "name": "EU", "subject_transforms": [{ "src": "eu.>", "dest": dest }] });
         let config = json!({ "sources": [source("billing"), source("audit")] });
         let replacement = Replacement {
             running: archive(&directory, "running", running),
@@ -141,7 +143,8 @@ impl Case {
 #[test]
 fn message_can_move_but_not_leave_or_change() {
     let running = [order(1, 8), order(2, 9)];
-    let lost = |newer: &[Stored]| Case::new(&running, &orders(2), &[&orders(2), newer].concat()).lost();
+    let lost =
+        |newer: &[Stored]| Case::new(&running, &orders(2), &[&orders(2), newer].concat()).lost();
     assert_eq!(lost(&[order(3, 8), order(4, 9)]), [0; 0]);
     assert_eq!(lost(&[order(3, 8)]), [2]);
     let mut changed = order(3, 8);
@@ -157,7 +160,12 @@ fn equal_messages_count_one_by_one() {
 
 #[test]
 fn messages_of_a_second_source_are_no_duplicates() {
-    let both = [copied(1, 1, "billing"), copied(2, 1, "audit"), copied(3, 2, "billing"), copied(4, 2, "audit")];
+    let both = [
+        copied(1, 1, "billing"),
+        copied(2, 1, "audit"),
+        copied(3, 2, "billing"),
+        copied(4, 2, "audit"),
+    ];
     let half = [both[0].clone(), both[3].clone()];
     let case = Case::new(&both, &both, &half).with_upstream(&orders(2));
     // Only the source for billing is behind its last order.
@@ -173,8 +181,16 @@ fn message_that_was_copied_twice_has_to_stay_once() {
 
 #[test]
 fn copy_can_give_up_only_what_its_upstream_has_ahead() {
-    let running = [copied(1, 1, "audit"), copied(2, 3, "audit"), copied(3, 4, "audit")];
-    let lost = |upstream: &[Stored]| Case::new(&running, &[], &running[..1]).with_upstream(upstream).lost();
+    let running = [
+        copied(1, 1, "audit"),
+        copied(2, 3, "audit"),
+        copied(3, 4, "audit"),
+    ];
+    let lost = |upstream: &[Stored]| {
+        Case::new(&running, &[], &running[..1])
+            .with_upstream(upstream)
+            .lost()
+    };
     assert_eq!(lost(&orders(4)), [0; 0]);
     assert_eq!(lost(&orders(3)), [3]);
     assert_eq!(lost(&[order(7, 3), order(8, 4)]), [0; 0]);
@@ -203,8 +219,14 @@ fn only_a_full_history_of_later_values_supersedes_one() {
 fn consumer_can_move_back_but_not_forward() {
     let case = || Case::new(&orders(6), &orders(6), &orders(6));
     assert_eq!(case().skipped(worker(4, &[2]), Some(worker(1, &[]))), None);
-    assert_eq!(case().skipped(worker(4, &[2]), Some(worker(5, &[2, 5]))), None);
-    assert_eq!(case().skipped(worker(4, &[2]), Some(worker(5, &[]))), Some(2));
+    assert_eq!(
+        case().skipped(worker(4, &[2]), Some(worker(5, &[2, 5]))),
+        None
+    );
+    assert_eq!(
+        case().skipped(worker(4, &[2]), Some(worker(5, &[]))),
+        Some(2)
+    );
     assert_eq!(case().skipped(worker(6, &[]), None), Some(0));
 
     let mut mixed = orders(6);
@@ -226,16 +248,28 @@ fn work_in_the_backup_counts_after_a_rollback_but_not_after_a_replay() {
 
 #[test]
 fn consumer_has_to_receive_a_message_at_its_new_sequence() {
-    let case = || Case::new(&[order(1, 9)], &orders(2), &[order(1, 1), order(2, 2), order(3, 9)]);
+    let case = || {
+        Case::new(
+            &[order(1, 9)],
+            &orders(2),
+            &[order(1, 1), order(2, 2), order(3, 9)],
+        )
+    };
     assert_eq!(case().skipped(worker(0, &[]), Some(worker(2, &[]))), None);
-    assert_eq!(case().skipped(worker(0, &[]), Some(worker(3, &[]))), Some(1));
+    assert_eq!(
+        case().skipped(worker(0, &[]), Some(worker(3, &[]))),
+        Some(1)
+    );
 }
 
 #[test]
 fn removal_has_to_be_within_the_shown_one() {
     let removal = |messages, skipped: &[u64]| Removal {
         messages,
-        skipped: skipped.iter().map(|count| (String::from("worker"), *count)).collect(),
+        skipped: skipped
+            .iter()
+            .map(|count| (String::from("worker"), *count))
+            .collect(),
     };
     assert!(removal(2, &[1]).is_within(&removal(2, &[1])));
     assert!(!removal(3, &[]).is_within(&removal(2, &[1])));

@@ -42,7 +42,7 @@ struct Link {
 impl Links {
     pub(super) fn of(
         config: &Map<String, Value>,
-        snapshots: BTreeMap<String, UpstreamSnapshot>,
+        snapshots: &BTreeMap<String, UpstreamSnapshot>,
     ) -> Self {
         let settings = StreamConfig::of(config);
         let links = settings.links().map(|link| Link {

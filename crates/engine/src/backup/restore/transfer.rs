@@ -23,7 +23,11 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 impl RestoreJob<'_> {
     /// Sends the archive with several chunks in flight.
-    pub(super) async fn send(&self, source: UploadSource, transfer: &mut RestoreTransfer) -> Result<()> {
+    pub(super) async fn send(
+        &self,
+        source: UploadSource,
+        transfer: &mut RestoreTransfer,
+    ) -> Result<()> {
         let (stream, progress) = (&self.plan.stream, self.progress);
         let failed = |error| restore_error(stream, "sending", error);
         progress.phase("sending", source.total);

@@ -311,9 +311,7 @@ impl<'a> Increments<'a> {
         let is_unchanged =
             baseline.has_same_state(previous) && has_sequences(connection, &info, previous).await?;
         let has_unnamed = before.unnamed_consumers > 0;
-        if !is_unchanged
-            && (has_unnamed || needs_snapshot(&info, cursor, self.amends_queues))
-        {
+        if !is_unchanged && (has_unnamed || needs_snapshot(&info, cursor, self.amends_queues)) {
             return Ok(Attempt::NeedsSnapshot);
         }
         let source = Source {
@@ -327,11 +325,7 @@ impl<'a> Increments<'a> {
         }
         self.admit(stream, previous.estimate_new_bytes(&info.state))?;
         let saving = Box::pin(save_increment(connection, source, previous, target));
-        let Some(Increment {
-            summary,
-            retained,
-        }) = saving.await?
-        else {
+        let Some(Increment { summary, retained }) = saving.await? else {
             return Ok(Attempt::NeedsSnapshot);
         };
         record(Some(retained), None);

@@ -1,0 +1,98 @@
+"""A restored stream is the same stream, whichever of its replicas leads."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start, update
+from lifeboat_tests.systems.counted import publish
+from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
+
+NEWEST = "2.15.1"
+
+
+async def elect(shop: Plain, stream: str, node: str) -> Json:
+    """Returns the state of the stream from its new leader."""
+
+    async def probe() -> Json:
+        info = await shop.api(f"STREAM.INFO.{stream}")
+        leader = info["cluster"].get("leader")
+        if leader not in (node, None):
+            body = {"placement": {"preferred": node}}
+            await shop.request(f"$JS.API.STREAM.LEADER.STEPDOWN.{stream}", body)
+        assert leader == node, info
+        return info
+
+    return await until(probe)
+
+
+async def creation_times(shop: Plain, stream: str, nodes: list[str]) -> set[str]:
+    return {(await elect(shop, stream, node))["created"] for node in nodes}
+
+
+async def replicas_agree_on_their_creation_on_three_nodes(path: Path) -> None:
+    async with shop_servers(path, NEWEST, nodes=3) as servers:
+        shop = await start(servers)
+        streams = {"FILE": "file", "MEMORY": "memory", "SEALED": "file"}
+        payloads = {}
+        for stream, storage in streams.items():
+            await shop.create(stream, num_replicas=3, storage=storage)
+            payloads[stream] = await shop.publish(stream, 5)
+        await update(shop, "SEALED", sealed=True)
+        sealed = (await shop.api("STREAM.INFO.SEALED"))["config"]
+        await servers.expect(0, "backup account b --context shop")
+        for stream in streams:
+            await shop.api(f"STREAM.DELETE.{stream}")
+
+        await servers.expect(0, "restore account b --context shop")
+        assert (await shop.api("STREAM.INFO.SEALED"))["config"] == sealed
+        for stream in streams:
+            assert len(await creation_times(shop, stream, servers.nodes)) == 1, stream
+            assert await shop.read(stream) == payloads[stream]
+
+
+async def source_copies_nothing_twice_on_three_nodes(path: Path) -> None:
+    async with shop_servers(path, NEWEST, nodes=3) as servers:
+        shop = await start(servers)
+        await shop.create("ORDERS", num_replicas=3)
+        await shop.create("ALL", num_replicas=3, sources=[{"name": "ORDERS"}])
+        payloads = await publish(shop, "ORDERS", 10)
+        await shop.wait_for("ALL", payloads)
+        await servers.expect(0, "backup account b --context shop")
+        for stream in ("ALL", "ORDERS"):
+            await shop.api(f"STREAM.DELETE.{stream}")
+
+        await servers.expect(0, "restore account b --context shop")
+        for node in servers.nodes:
+            await elect(shop, "ORDERS", node)
+            await elect(shop, "ALL", node)
+            payloads += await shop.publish("ORDERS", 1)
+            await expect_messages(shop, "ALL", payloads)
+
+
+async def replica_with_another_creation_time_is_named_on_three_nodes(path: Path) -> None:
+    async def reject_declaration(request: Request) -> Json | None:
+        return BAD_REQUEST if request.subject.endswith("CREATE.ORDERS") else None
+
+    async with shop_servers(path, NEWEST, nodes=3) as servers:
+        shop, proxy = await start(servers), Proxy(servers)
+        await proxy.start("shop")
+        proxy.rule = reject_declaration
+        await shop.create("ORDERS", num_replicas=3)
+        payloads = await shop.publish("ORDERS", 5)
+        await servers.expect(0, "backup stream ORDERS b --context shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+
+        restore = "restore stream b --context proxy"
+        result = await servers.expect(12, restore, "unequal-replicas")
+        assert await shop.read("ORDERS") == payloads
+        assert len(await creation_times(shop, "ORDERS", servers.nodes)) == 2
+
+        output = " ".join((result.stdout + result.stderr).split())
+        [node] = [node for node in servers.nodes if f"restart {node} " in output]
+        servers.kill(node)
+        servers.start_node(node)
+        shop = await servers.login("shop")
+        assert len(await creation_times(shop, "ORDERS", servers.nodes)) == 1
