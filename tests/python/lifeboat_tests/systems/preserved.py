@@ -108,6 +108,6 @@ async def empty_stream_that_fills_after_the_plan_is_kept(path: Path) -> None:
 
         proxy.rule = fill
         restore = "restore account b --replace-empty --context proxy"
-        await servers.expect(12, restore, "no longer empty")
+        await servers.expect(15, restore, "no longer empty")
         late += await publish(shop, "ORDERS", 1)
         assert await shop.read("ORDERS") == late

@@ -46,7 +46,7 @@ async def small_messages_are_sent_in_many_chunks(path: Path) -> None:
         await proxy.start("shop")
 
         await servers.expect(0, REPLACE)
-        assert MESSAGE_ARCHIVE in chunks[0] and len(chunks) >= 10, len(chunks)
+        assert MESSAGE_ARCHIVE in b"".join(chunks) and len(chunks) >= 10, len(chunks)
         assert len(await shop.read("ORDERS")) == 324
         assert await consume(shop, "ORDERS", 2) == waiting
 

@@ -19,7 +19,6 @@ use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
-use crate::jetstream::RequestError;
 use lifeboat_archive::internal::Consumer;
 use lifeboat_archive::internal::model::config::StreamConfig;
 
@@ -128,12 +127,10 @@ impl Form {
     }
 }
 
-/// Whether the server has rejected the stream or aborted its upload, so that another form can help. A timeout shows nothing of the kind.
+/// Whether the server has rejected the stream, so that another form can help. A timeout shows nothing of the kind.
 fn is_rejected(failure: &BackupError) -> bool {
     matches!(failure, BackupError::Request { source, .. }
-        if source.is_rejection()
-            || source.lacks_storage()
-            || matches!(source, RequestError::RestoreAborted(_)))
+        if source.is_rejection() || source.lacks_storage())
         || matches!(
             failure,
             BackupError::ContentMismatch { .. } | BackupError::ConsumerMissing { .. }
@@ -161,6 +158,10 @@ impl RestoreJob<'_> {
                     attempt += 1;
                 }
                 Err(failure) if is_rejected(&failure) => break failure,
+                // A server stores a message archive while it arrives, so a slow disk can end its upload in many ways.
+                Err(failure @ BackupError::Request { .. }) if original.has_consumers_in_memory => {
+                    break failure;
+                }
                 result => return result,
             }
         };
