@@ -11,6 +11,16 @@ from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
 
 NEWEST = "2.15.1"
+PUBLISHED: dict[str, Json] = {
+    "FILE": {"compression": "s2", "allow_msg_ttl": True, "max_bytes": 1 << 20},
+    "MEMORY": {"storage": "memory"},
+    "JOBS": {"retention": "workqueue", "placement": {"cluster": "c"}},
+    "SEALED": {},
+}
+STREAMS = PUBLISHED | {
+    "MIRROR": {"mirror": {"name": "FILE"}},
+    "SOURCE": {"sources": [{"name": "FILE", "opt_start_time": "2020-01-01T00:00:00Z"}]},
+}
 
 
 async def elect(shop: Plain, stream: str, node: str) -> Json:
@@ -35,20 +45,24 @@ async def creation_times(shop: Plain, stream: str, nodes: list[str]) -> set[str]
 async def replicas_agree_on_their_creation_on_three_nodes(path: Path) -> None:
     async with shop_servers(path, NEWEST, nodes=3) as servers:
         shop = await start(servers)
-        streams = {"FILE": "file", "MEMORY": "memory", "SEALED": "file"}
-        payloads = {}
-        for stream, storage in streams.items():
-            await shop.create(stream, num_replicas=3, storage=storage)
-            payloads[stream] = await shop.publish(stream, 5)
+        for stream, config in STREAMS.items():
+            await shop.create(stream, num_replicas=3, **config)
+        payloads = {stream: await shop.publish(stream, 5) for stream in PUBLISHED}
+        for copy in ("MIRROR", "SOURCE"):
+            payloads[copy] = payloads["FILE"]
+            await shop.wait_for(copy, payloads[copy])
         await update(shop, "SEALED", sealed=True)
         sealed = (await shop.api("STREAM.INFO.SEALED"))["config"]
-        await servers.expect(0, "backup account b --context shop")
-        for stream in streams:
+        # A point after the first has the configuration that the leader reports.
+        for _ in range(2):
+            payloads["MEMORY"] += await shop.publish("MEMORY", 1)
+            await servers.expect(0, "backup account --repo r --context shop")
+        for stream in STREAMS:
             await shop.api(f"STREAM.DELETE.{stream}")
 
-        await servers.expect(0, "restore account b --context shop")
+        await servers.expect(0, "restore account --repo r --context shop")
         assert (await shop.api("STREAM.INFO.SEALED"))["config"] == sealed
-        for stream in streams:
+        for stream in STREAMS:
             assert len(await creation_times(shop, stream, servers.nodes)) == 1, stream
             assert await shop.read(stream) == payloads[stream]
 

@@ -23,7 +23,7 @@ async def fill_and_save(servers: Servers, count: int) -> tuple[Plain, list[str]]
     shop = await start(servers)
     await shop.create("ORDERS")
     for _ in range(count):
-        await shop.client.jetstream().publish("ORDERS.x", b"")
+        await shop.client.jetstream().publish("ORDERS.x", b"x")
     await add_worker(shop, "ORDERS", mem_storage=True, deliver_policy="new")
     waiting = (await shop.publish("ORDERS", 4))[2:]
     await consume(shop, "ORDERS", 2)

@@ -29,6 +29,8 @@ const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Unlike -1, it overrides the `default_max_consumers` of the servers.
 const NO_CONSUMER_LIMIT: i32 = i32::MAX;
+/// Servers add these keys to their reports. They remove them from a declaration, which then differs from a restore request with them.
+const REPORTED_METADATA: [&str; 2] = ["_nats.ver", "_nats.level"];
 
 /// Returns the configuration to restore with.
 pub(super) fn staged_config(
@@ -37,6 +39,11 @@ pub(super) fn staged_config(
     guard: Option<&SubjectGuard<'_>>,
 ) -> Map<String, Value> {
     let mut config = plan.named_config();
+    if plan.shares_creation_time()
+        && let Some(Value::Object(metadata)) = config.get_mut("metadata")
+    {
+        metadata.retain(|key, _| !REPORTED_METADATA.contains(&key.as_str()));
+    }
     if plan.waivers.update {
         return config;
     }
