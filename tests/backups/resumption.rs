@@ -7,7 +7,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 
 use crate::support::context::{STREAM, TestContext, edit_json};
-use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_archive::internal::model::finding::{Findings, Kind};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const UPSTREAM: &str = "UPSTREAM";
@@ -26,16 +26,18 @@ async fn remaining(context: &TestContext, consumer: &str) -> Vec<u64> {
 
 /// Backs up the stream, deletes it and restores it. Returns the notes of the restore.
 async fn round_trip(context: &TestContext) -> String {
+    let findings = save_and_restore(context).await;
+    assert_eq!(findings.texts(Kind::Incomplete), Vec::<String>::new());
+    findings.texts(Kind::Information).join("\n")
+}
+
+async fn save_and_restore(context: &TestContext) -> Findings {
     let backup = context.path("backup");
     let _saved = context.call_backup(STREAM, &backup).expect_code(0);
     context.delete_stream(STREAM).await;
     let summary = context.restore(&backup, None).await;
-    assert_eq!(
-        summary.findings.texts(Kind::Incomplete),
-        Vec::<String>::new()
-    );
     assert_eq!(summary.missing_messages.total(), 0);
-    summary.findings.texts(Kind::Information).join("\n")
+    summary.findings
 }
 
 #[rstest]
@@ -88,10 +90,24 @@ async fn memory_consumers_that_start_at_the_end_keep_their_backlog(#[case] versi
     assert_eq!(remaining(&context, "billing").await, [4, 5, 6]);
 }
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn late_consumer_without_an_acknowledgement_gets_no_earlier_message() {
+    let context = TestContext::start_version(1, "2.14.6").await;
+    let memory = json!({ "storage": "memory" });
+    context.create_stream(STREAM, 1, &memory).await;
+    context.publish_bulk(STREAM, 5, 10).await;
+    create_consumer(&context, "mailer", json!({ "deliver_policy": "new" })).await;
+    context.publish_bulk(STREAM, 3, 10).await;
+    context.consume(STREAM, "mailer", 2, |_| false).await;
+    let _notes = round_trip(&context).await;
+    assert_eq!(remaining(&context, "mailer").await, [6, 7, 8]);
+}
+
 /// The export of a memory stream has only the ack floors, like a snapshot of a 2.15 cluster.
 #[tokio::test]
 #[ignore = "slow"]
-async fn repeats_only_what_is_unknown_and_announces_the_number() {
+async fn repeats_what_follows_the_ack_floor_and_announces_the_number() {
     let context = TestContext::start_version(1, "2.14.6").await;
     let memory = json!({ "storage": "memory" });
     context.create_stream(STREAM, 1, &memory).await;
@@ -108,8 +124,12 @@ async fn repeats_only_what_is_unknown_and_announces_the_number() {
         notes.contains("consumer two receives up to 4 messages again"),
         "{notes}"
     );
-    assert!(!notes.contains("consumer one"), "{notes}");
-    assert_eq!(remaining(&context, "one").await, [3]);
+    assert!(
+        notes.contains("consumer one receives up to 5 messages again"),
+        "{notes}"
+    );
+    // A count of 1 does not show which message is pending.
+    assert_eq!(remaining(&context, "one").await, [3, 4, 5, 6, 7, 8]);
     assert_eq!(remaining(&context, "two").await, [3, 4, 5, 6, 7, 8]);
 }
 
@@ -141,7 +161,9 @@ async fn a_queue_does_not_source_finished_jobs_again(
     };
     context.consume(STREAM, "worker", 5, is_finished).await;
     context.wait_messages(STREAM, u64::from(keeps_first)).await;
-    let _notes = round_trip(&context).await;
+    // The followers lack the position.
+    let gaps = save_and_restore(&context).await.texts(Kind::Incomplete);
+    assert_eq!(gaps.len(), usize::from(nodes > 1), "{gaps:?}");
     context.publish_bulk(UPSTREAM, 1, 20).await;
     let info = until(TIMEOUT, || async {
         match context.connection.last_message(STREAM, ">").await {

@@ -43,8 +43,8 @@ pub struct ResumedConsumer {
     delivered: u64,
     /// The number of messages for which the original expected an acknowledgement.
     unacknowledged: u64,
-    /// Whether the restored state has the ack floor that the original's leader has reported, but lacks later deliveries.
-    is_at_reported_floor: bool,
+    /// The report of the original's leader, if the restored state has the same ack floor but lacks later deliveries.
+    report: Option<SavedConsumer>,
     dead_letters: Sequences,
 }
 
@@ -94,6 +94,7 @@ impl Resumption {
             if resumed.consumer.is_sourcing() {
                 resumed.consumer.resume_at_ack_floor();
             }
+            resumed.pass_messages_before_start();
         }
         if last_dead_letter.is_some() {
             resumption.find_dead_letters(scan);
@@ -210,7 +211,7 @@ impl ResumedConsumer {
             delivered: saved.map_or(state.delivered.stream, |saved| saved.delivered.stream),
             unacknowledged: report
                 .map_or(state.pending.len() as u64, |saved| saved.num_ack_pending),
-            is_at_reported_floor: report.is_some(),
+            report: report.cloned(),
             dead_letters: Sequences::new(),
             consumer,
         }
@@ -257,7 +258,7 @@ impl ResumedConsumer {
     fn awaited(&self) -> Sequences {
         let awaited = &self.received - self.passed();
         let undone = self.undone();
-        if self.is_at_reported_floor && undone.len() > self.unacknowledged {
+        if self.report.is_some() && undone.len() > self.unacknowledged {
             return awaited - undone;
         }
         awaited
@@ -283,6 +284,25 @@ impl ResumedConsumer {
                 count(repeated, "message")
             )
         })
+    }
+
+    /// Before its first acknowledgement, a consumer that has started at message 901 can report an ack floor of 0. If it has made
+    /// 5 deliveries up to message 905, the first 900 messages were never due.
+    fn pass_messages_before_start(&mut self) {
+        let policy = self.consumer.config.get("deliver_policy");
+        // `last_per_subject` leaves out messages between its deliveries.
+        let starts_late =
+            policy.is_some_and(|policy| policy != "all" && policy != "last_per_subject");
+        let undone = self.undone();
+        if let Some(report) = &self.report
+            && starts_late
+            && report.ack_floor.consumer == 0
+            && let Some(earlier @ 1..) = undone.len().checked_sub(report.delivered.consumer)
+            && let Some(sequence) = undone.select(earlier - 1)
+        {
+            self.consumer.state.ack_floor.stream = sequence;
+            self.consumer.state.delivered.stream = sequence;
+        }
     }
 
     fn make_dead_letters_pending(&mut self) {

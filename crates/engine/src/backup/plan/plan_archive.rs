@@ -214,12 +214,8 @@ impl RestorePlan {
         }
         self.findings
             .add_all(topics::RESUMPTION, self.sources.notes());
-        if self.has_sources_on_one_replica() {
-            self.findings.add(topics::UNEQUAL_REPLICAS, String::from(
-                "only the leader has the positions of the sources until they copy a message; another leader would \
-                 copy removed messages again",
-            ));
-        }
+        self.findings
+            .add_all(topics::RESUMPTION, self.describe_unshared_positions());
     }
 
     /// Lets the archive be rewritten, because a consumer has changed after the choice of the format.
@@ -253,6 +249,15 @@ impl RestorePlan {
     /// Whether only the replica that receives the archive knows where the sources continue.
     pub(crate) fn has_sources_on_one_replica(&self) -> bool {
         self.sources.has_index() && self.replicas() > 1
+    }
+
+    pub(super) fn describe_unshared_positions(&self) -> Option<String> {
+        self.has_sources_on_one_replica().then(|| {
+            String::from(
+                "only the leader has the positions of the sources until they copy a message; another leader would \
+                 copy removed messages again",
+            )
+        })
     }
 
     /// Whether the server writes each message to its disk while it receives the archive.

@@ -279,7 +279,8 @@ impl RestorePlan {
     }
 
     pub(super) fn report_repeats(&mut self) {
-        let repeats = self.sources.repeats();
+        let mut repeats = self.sources.repeats().to_vec();
+        repeats.extend(self.describe_unshared_positions());
         self.findings.retain(|finding| {
             finding.topic != topics::REPEATED_COPIES && !repeats.contains(&finding.text)
         });

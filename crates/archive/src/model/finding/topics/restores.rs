@@ -37,7 +37,7 @@ topics! {
     KEPT_STREAM_LACKS_DATA: Incomplete = "kept-stream-lacks-data";
     /// A mirror or source can skip or repeat messages, or receives none.
     BROKEN_COPY: Incomplete = "broken-copy";
-    /// The replicas of a restored stream differ in something that a server acts on after an election.
+    /// The replicas of a restored stream differ in their creation time, so a source can copy the stream again.
     UNEQUAL_REPLICAS: Incomplete = "unequal-replicas";
     /// A restored consumer has another position or deliver subject than the saved one, or misses jobs.
     CHANGED_CONSUMER: Incomplete = "changed-consumer";
