@@ -138,6 +138,10 @@ impl RestoreTransfer {
         self.chunk_bytes
     }
 
+    pub(crate) fn chunks_in_flight(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// Sends a chunk. Waits for earlier responses first if too many chunks are in flight.
     ///
     /// # Errors
@@ -167,6 +171,19 @@ impl RestoreTransfer {
         let window = self.connection.transfers().upload_window();
         let chunks = (self.tuning.in_flight as u64).saturating_mul(window) / MIN_IN_FLIGHT;
         usize::try_from(chunks).unwrap_or(usize::MAX).max(1)
+    }
+
+    /// Waits until the server has answered all chunks.
+    ///
+    /// # Errors
+    /// See [`Self::send`].
+    pub(crate) async fn flush(&mut self) -> Result<()> {
+        while !self.in_flight.is_empty() {
+            if let Err(error) = self.receive_response().await {
+                return Err(self.explain(error).await);
+            }
+        }
+        Ok(())
     }
 
     /// Marks the end of the archive and waits until the server has loaded the stream.

@@ -214,12 +214,8 @@ impl RestorePlan {
         }
         self.findings
             .add_all(topics::RESUMPTION, self.sources.notes());
-        if self.has_sources_on_one_replica() {
-            self.findings.add(topics::RESUMPTION, String::from(
-                "only the leader has the positions of the sources until they copy a message; another leader would \
-                 copy removed messages again",
-            ));
-        }
+        self.findings
+            .add_all(topics::RESUMPTION, self.describe_unshared_positions());
     }
 
     /// Lets the archive be rewritten, because a consumer has changed after the choice of the format.
@@ -253,6 +249,20 @@ impl RestorePlan {
     /// Whether only the replica that receives the archive knows where the sources continue.
     pub(crate) fn has_sources_on_one_replica(&self) -> bool {
         self.sources.has_index() && self.replicas() > 1
+    }
+
+    pub(super) fn describe_unshared_positions(&self) -> Option<String> {
+        self.has_sources_on_one_replica().then(|| {
+            String::from(
+                "only the leader has the positions of the sources until they copy a message; another leader would \
+                 copy removed messages again",
+            )
+        })
+    }
+
+    /// Whether the server writes each message to its disk while it receives the archive.
+    pub(crate) fn needs_pace(&self) -> bool {
+        self.format == ArchiveFormat::Message && !self.settings().is_in_memory()
     }
 
     /// Returns why the archive cannot be sent as it is.
@@ -323,6 +333,7 @@ impl RestorePlan {
                 scan.format == ArchiveFormat::Block && scan.indexed_sequence == 0,
                 "a server with encryption can reject its empty block",
             ),
+            (self.needs_pace(), "a slow disk needs small frames"),
             (!is_s2_file, "servers accept S2 frames only"),
         ];
         let applicable = reasons.iter().find(|(applies, _)| *applies);

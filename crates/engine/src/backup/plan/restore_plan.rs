@@ -11,6 +11,7 @@ use super::upload_form::UploadPlan;
 use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
+use crate::backup::preservation::Removal;
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
@@ -41,6 +42,8 @@ pub struct RestorePlan {
     pub(crate) delays_first_sequence: bool,
     /// Whether `max_age` is set only after the restore, because servers would remove messages that never expire.
     pub(crate) delays_max_age: bool,
+    /// Whether the servers identify a stream by its creation time.
+    pub(crate) has_identity: bool,
     /// How the stream gets past the storage limits of the target.
     pub(crate) upload: UploadPlan,
     /// The cluster in which a stream without a placement is created.
@@ -140,6 +143,10 @@ pub(crate) struct NewerPlan {
     pub(crate) family: Option<Family>,
     /// The sequences that the merge has taken from a copy, so that it gets their messages once.
     pub(crate) withdrawn: Sequences,
+    /// What the plan says that the merge takes from the existing stream.
+    pub(crate) shown_removal: Removal,
+    /// Whether the existing stream may be replaced only while it has no message.
+    pub(crate) requires_empty: bool,
     /// What the result of the merge replaces.
     pub(crate) provisional: Findings,
 }
@@ -159,6 +166,7 @@ impl RestorePlan {
             server: None,
             delays_first_sequence: false,
             delays_max_age: false,
+            has_identity: false,
             upload: UploadPlan::default(),
             cluster: None,
             format: ArchiveFormat::Block,
@@ -271,7 +279,8 @@ impl RestorePlan {
     }
 
     pub(super) fn report_repeats(&mut self) {
-        let repeats = self.sources.repeats();
+        let mut repeats = self.sources.repeats().to_vec();
+        repeats.extend(self.describe_unshared_positions());
         self.findings.retain(|finding| {
             finding.topic != topics::REPEATED_COPIES && !repeats.contains(&finding.text)
         });
@@ -301,6 +310,11 @@ impl RestorePlan {
     /// Whether the limit of consumers is lifted during the restore.
     pub(crate) fn lifts_consumer_limit(&self) -> bool {
         self.has_default_consumer_limit && self.consumers.len() > 1
+    }
+
+    /// Whether its replicas have to agree on their creation time.
+    pub(crate) fn shares_creation_time(&self) -> bool {
+        self.has_identity && self.replicas() > 1
     }
 
     /// Whether the restore sends the archive to the server.

@@ -29,6 +29,8 @@ const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Unlike -1, it overrides the `default_max_consumers` of the servers.
 const NO_CONSUMER_LIMIT: i32 = i32::MAX;
+/// Servers add these keys to their reports. They remove them from a declaration, which then differs from a restore request with them.
+const REPORTED_METADATA: [&str; 2] = ["_nats.ver", "_nats.level"];
 
 /// Returns the configuration to restore with.
 pub(super) fn staged_config(
@@ -37,6 +39,11 @@ pub(super) fn staged_config(
     guard: Option<&SubjectGuard<'_>>,
 ) -> Map<String, Value> {
     let mut config = plan.named_config();
+    if plan.shares_creation_time()
+        && let Some(Value::Object(metadata)) = config.get_mut("metadata")
+    {
+        metadata.retain(|key, _| !REPORTED_METADATA.contains(&key.as_str()));
+    }
     if plan.waivers.update {
         return config;
     }
@@ -68,8 +75,14 @@ pub(super) fn staged_config(
         // No sourced message fits, because each has a header. Removing the sources would remove their positions.
         config.insert(String::from("max_msg_size"), Value::from(1));
     }
+    // Servers reject the declaration of a sealed stream. Without its subjects, it takes no message either.
+    let delays_seal =
+        plan.shares_creation_time() && plan.settings().is_sealed() && !plan.settings().is_copy();
+    if delays_seal {
+        config.insert(String::from("sealed"), Value::from(false));
+    }
     // Mirrors have no subjects.
-    if guard.is_some() && !plan.subjects().is_empty() {
+    if (guard.is_some() || delays_seal) && !plan.subjects().is_empty() {
         withdraw_subjects(&mut config, &plan.stream);
     }
     marker.add_to(&mut config);
@@ -157,7 +170,7 @@ pub(super) async fn activate(
             if plan.config.get("placement").is_none_or(Value::is_null) {
                 config.remove("placement");
             }
-            for field in ["retention", "first_seq", "max_age"] {
+            for field in ["retention", "first_seq", "max_age", "sealed"] {
                 config.extend(
                     (plan.config.get(field)).map(|value| (field.to_owned(), value.clone())),
                 );

@@ -17,6 +17,8 @@ topics! {
     UNFITTING_COPY: Harm = "unfitting-copy";
     /// A renamed stream would take jobs out of a live queue.
     TAKES_LIVE_JOBS: Harm = "takes-live-jobs";
+    /// A repair would remove messages from the running stream, or let one of its consumers skip some.
+    TAKES_LIVE_MESSAGES: Harm = "takes-live-messages";
     /// The upstream of a replaced mirror or source does not respond, and can be a queue that has removed the copied messages.
     SILENT_UPSTREAM: Harm = "silent-upstream";
     /// Every message of the backup has expired, so the restored stream would be empty.
@@ -35,6 +37,8 @@ topics! {
     KEPT_STREAM_LACKS_DATA: Incomplete = "kept-stream-lacks-data";
     /// A mirror or source can skip or repeat messages, or receives none.
     BROKEN_COPY: Incomplete = "broken-copy";
+    /// The replicas of a restored stream differ in their creation time, so a source can copy the stream again.
+    UNEQUAL_REPLICAS: Incomplete = "unequal-replicas";
     /// A restored consumer has another position or deliver subject than the saved one, or misses jobs.
     CHANGED_CONSUMER: Incomplete = "changed-consumer";
     /// The restored stream lacks a size limit that it had.
