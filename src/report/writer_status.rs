@@ -77,6 +77,8 @@ pub(crate) struct WriterStatus<T: Target = Repository> {
     failure: Option<String>,
     pub(super) failures: u64,
     pub(crate) failed_prunes: u64,
+    /// Whether a prune has found damage that the writer has not looked for yet.
+    pub(crate) has_found_damage: bool,
 }
 
 impl<T: Target> WriterStatus<T> {
@@ -89,6 +91,7 @@ impl<T: Target> WriterStatus<T> {
             failure: None,
             failures: 0,
             failed_prunes: 0,
+            has_found_damage: false,
         }
     }
 

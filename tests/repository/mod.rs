@@ -5,6 +5,7 @@ mod batches;
 mod context;
 mod credentials;
 mod faults;
+mod healing;
 mod incidents;
 mod large_parts;
 mod lookalikes;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::error::{RepositoryError, Result, unless_damaged};
-use crate::part::{PartId, directory_of, prefix_of};
+use crate::part::{PartId, directory_of, prefix_of, verify_content};
 use crate::point::{Point, StreamAtPoint, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{Listed, PARALLEL, Store};
@@ -68,6 +68,16 @@ fn select(candidates: &[Listed], name: &str) -> Result<StoredPart> {
     Ok(StoredPart { id, name, bytes })
 }
 
+/// Reads parts, and compares each with its digest.
+pub(crate) async fn verify_parts(store: &Store, parts: &[StoredPart]) -> Result<()> {
+    let reads: Vec<_> = parts
+        .iter()
+        .map(|part| verify_content(store, &part.name, part.bytes))
+        .collect();
+    let reads = stream::iter(reads).buffer_unordered(PARALLEL);
+    reads.try_collect().await
+}
+
 pub(crate) async fn describe_stream(
     store: &Store,
     point: &Point,
@@ -87,7 +97,11 @@ pub(crate) async fn describe_streams(
 ) -> Result<BTreeMap<String, Result<StreamAtPoint>>> {
     let describe = |stream| async move {
         let version = point.version(store, stream).await?;
-        find_chain(store, stream, &version).await?;
+        let mut parts = find_chain(store, stream, &version).await?;
+        // A writer that could not replace a damaged part names it in the failure of its stream.
+        let failure = point.failure_of(stream).unwrap_or_default();
+        parts.retain(|part| failure.contains(&part.name));
+        verify_parts(store, &parts).await?;
         Ok(point.describe(stream, &version))
     };
     let streams = point.streams().map(|stream| async move {
@@ -106,7 +120,7 @@ impl Repository {
         describe_stream(&self.store, point, stream).await
     }
 
-    /// Describes the streams of a point, and checks that their parts exist. It reads none of them.
+    /// Describes the streams of a point, and checks that their parts exist. It reads only those that the writer has found damaged.
     ///
     /// # Errors
     /// If the store can't be read. A missing object is the result of its stream.

@@ -3,6 +3,8 @@
 
 use std::io::{self, Write as _};
 
+use tokio::sync::Semaphore;
+
 use crate::error::{RepositoryError, Result, run_blocking};
 use crate::keys::Recipients;
 use crate::packed_part::PackedPart;
@@ -12,6 +14,9 @@ use lifeboat_archive::internal::offline::{DigestWriter, sha256};
 use lifeboat_engine::internal::backup::StreamChange;
 
 pub(crate) const DATA: &str = "data";
+
+/// Bounds the memory for verifications, however many accounts and streams are read at once.
+static READERS: Semaphore = Semaphore::const_new(16);
 
 /// What the name of a part says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,12 +107,18 @@ pub(crate) async fn verify(store: &Store, name: &str) -> Result<u64> {
         .size(name)
         .await?
         .ok_or_else(|| RepositoryError::missing(name))?;
+    verify_content(store, name, bytes).await.map(|()| bytes)
+}
+
+/// Like [`verify`], for a part whose size is known.
+pub(crate) async fn verify_content(store: &Store, name: &str, bytes: u64) -> Result<()> {
+    let _turn = READERS.acquire().await;
     let mut digest = DigestWriter::new(io::sink());
     for range in chunks_of(bytes) {
         let hashed = digest.write_all(&store.read_range(name, range).await?);
         hashed.map_err(RepositoryError::io("reading", name.as_ref()))?;
     }
-    check_digest(name, digest).map(|()| bytes)
+    check_digest(name, digest)
 }
 
 pub(crate) fn check_digest(name: &str, digest: DigestWriter<io::Sink>) -> Result<()> {

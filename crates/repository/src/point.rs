@@ -180,6 +180,11 @@ impl Point {
             .unwrap_or(self.ended_at)
     }
 
+    /// Returns why a stream could not be read for this point.
+    pub(crate) fn failure_of(&self, stream: &str) -> Option<&str> {
+        self.unconfirmed.get(stream)?.failure.as_deref()
+    }
+
     /// Whether its time is before that of its predecessor.
     pub(crate) fn is_clock_step(&self) -> bool {
         (self.clock_steps.last()).is_some_and(|step| step.point == self.number)

@@ -12,14 +12,14 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use time::OffsetDateTime;
 
 use crate::catalog::{Catalog, Moment, Pruned};
-use crate::chain::find_chain;
+use crate::chain::{find_chain, verify_parts};
 use crate::closure::{Acceptance, AcceptedLoss};
 use crate::document::{self, POINTS, PRUNES};
 use crate::dropping::{decide_drops, dropped_states};
 use crate::error::{RepositoryError, Result};
 use crate::hold::{Hold, end_old_holds};
 use crate::incident::Incident;
-use crate::part::{self, DATA, PartId, directory_of};
+use crate::part::{DATA, PartId, directory_of};
 use crate::point::Point;
 use crate::repository::Repository;
 use crate::store::PARALLEL;
@@ -185,10 +185,10 @@ impl Repository {
         let checks = point.streams().map(|stream| async move {
             let version = point.version(&self.store, stream).await?;
             let parts = find_chain(&self.store, stream, &version).await?;
-            for part in parts.iter().filter(|_| !is_quick) {
-                part::verify(&self.store, &part.name).await?;
+            if is_quick {
+                return Ok(());
             }
-            Ok(())
+            verify_parts(&self.store, &parts).await
         });
         let checks = stream::iter(checks.collect::<Vec<_>>()).buffer_unordered(PARALLEL);
         checks.try_collect().await

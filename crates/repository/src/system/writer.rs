@@ -64,6 +64,13 @@ impl SystemWriter {
         }
     }
 
+    /// See [`Writer::request_verification`].
+    pub fn request_verification(&mut self) {
+        self.writers
+            .values_mut()
+            .for_each(Writer::request_verification);
+    }
+
     /// Adds a point, even if nothing has changed. An account that fails keeps its earlier state: callers should check
     /// [`SystemRound::missing`].
     ///

@@ -6,6 +6,7 @@
 mod adjustment;
 mod background;
 mod blame;
+mod commit;
 mod job;
 mod listener;
 mod next_point;
@@ -15,6 +16,7 @@ mod recovery;
 mod request_log;
 mod round;
 mod schedule;
+mod scrub;
 mod stages;
 mod state;
 mod upload;

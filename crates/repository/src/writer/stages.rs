@@ -15,15 +15,13 @@ use super::next_point::{differs, keep_failures, next_point, point_with_stream};
 use super::owner::{Ownership, check_owner};
 use super::recovery::RecoverySearch;
 use super::round::{Round, events_of, has_read_any, missing_of, notes_of, unsaved_losses};
+use super::scrub::Scrub;
 use super::state::State;
-use super::upload::upload;
-use crate::document::{self, POINTS};
-use crate::error::{RepositoryError, Result, unless_damaged};
+use crate::error::Result;
 use crate::incident::Incident;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use crate::store::Store;
 use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_engine::internal::backup::{
@@ -47,7 +45,7 @@ pub struct Writer {
     pub(super) failures: u32,
     pub(super) next_round: Instant,
     /// What the next round reports, even if it has not found that itself.
-    events: Findings,
+    pub(super) events: Findings,
     pub(super) background: Background,
     /// Whether the next point may be of another account.
     is_adopting: bool,
@@ -55,6 +53,7 @@ pub struct Writer {
     is_full: bool,
     allowed_deletions: Option<NameFilter>,
     listener: Listener,
+    scrub: Scrub,
 }
 
 /// A round before its account is read.
@@ -82,6 +81,7 @@ impl Writer {
             is_full: false,
             allowed_deletions: None,
             listener: Listener::default(),
+            scrub: Scrub::default(),
         }
     }
 
@@ -98,6 +98,26 @@ impl Writer {
     /// States that clients delete messages and consumers of these streams on purpose. That is no incident then.
     pub fn allow_deletions(&mut self, streams: NameFilter) {
         self.allowed_deletions = Some(streams);
+    }
+
+    /// Makes the writer read the parts of the newest point again, because something else has found damage.
+    pub fn request_verification(&mut self) {
+        self.scrub.request_pass();
+    }
+
+    /// Looks for damaged parts. A round that `is_forced` waits for the result, and the others find it later.
+    async fn verify(&mut self, repository: &Repository, is_forced: bool) -> Result<()> {
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        if !self.is_full {
+            self.scrub.start(repository, state, &self.options.names);
+        }
+        // An object can be missing because another writer has moved on, and a prune has followed.
+        if self.scrub.finish(is_forced, &mut self.events).await {
+            self.state = None;
+        }
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        self.scrub.apply(state, &mut self.events);
+        Ok(())
     }
 
     /// Reads the state if that is due, and gives the parts from the background their points.
@@ -179,6 +199,7 @@ impl Writer {
     ) -> Result<Start> {
         let (began, repository) = (Instant::now(), &self.repository.with_patience(is_forced));
         self.prepare(repository).await?;
+        Box::pin(self.verify(repository, is_forced)).await?;
         let state = State::get(&mut self.state, repository, &mut self.events).await?;
         let ownership = check_owner(
             connection,
@@ -239,6 +260,7 @@ impl Writer {
         let state = State::get(&mut self.state, repository, &mut self.events).await?;
         Blame::new(&self.listener, state).add_purges(&mut changes);
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
+        state.add_damage_to_failures(&mut changes);
         if changes
             .streams
             .values()
@@ -269,14 +291,22 @@ impl Writer {
         for stream in self.background.queued().filter(|_| !is_forced) {
             point.reserved.entry(stream.clone()).or_insert(point.number);
         }
+        let has_damage = self
+            .events
+            .iter()
+            .any(|event| event.topic == topics::REPOSITORY_DAMAGED);
         let is_current = |newest: &&Point| {
-            !is_forced && !differs(&point, newest) && began_at < newest.began_at + HEARTBEAT
+            !is_forced
+                && !has_damage
+                && !differs(&point, newest)
+                && began_at < newest.began_at + HEARTBEAT
         };
         let current = state.newest.as_ref().filter(is_current).cloned();
         let is_new = current.is_none();
         if is_new {
             let is_patient = is_forced || began.elapsed() > LONG_ROUND;
             self.store(&changes, &mut point, is_patient).await?;
+            self.scrub.pay_share();
             self.events
                 .add_all(topics::UNUSUAL_POINT, ownership.warning);
             self.events.extend(events);
@@ -312,19 +342,6 @@ impl Writer {
         })
     }
 
-    async fn store(
-        &mut self,
-        changes: &Changes,
-        point: &mut Point,
-        is_patient: bool,
-    ) -> Result<()> {
-        let repository = &self.repository.with_patience(is_patient);
-        self.check_newest(repository).await?;
-        let state = State::get(&mut self.state, repository, &mut self.events).await?;
-        upload(repository, state, changes, point).await?;
-        self.commit(&repository.store, point).await
-    }
-
     async fn open_incidents(&self, newest: &Point) -> Result<Vec<Incident>> {
         match &self.state {
             Some(state) => Ok(state.pruned.open_incidents(newest)),
@@ -346,34 +363,5 @@ impl Writer {
                 work_directory: self.work_directory.clone(),
             })
         });
-    }
-
-    /// Checks that the point which the next one continues still exists, and that the recipients are the same.
-    async fn check_newest(&mut self, repository: &Repository) -> Result<()> {
-        if let Some(state) = &mut self.state
-            && let Err(error) = unless_damaged(state.confirm(&repository.store).await)?
-        {
-            (self.state, self.background) = (None, Background::default());
-            return Err(error);
-        }
-        repository.check_recipients().await
-    }
-
-    async fn commit(&mut self, store: &Store, point: &Point) -> Result<()> {
-        let name = POINTS.name(point.number);
-        let state = self.state.take();
-        let mut state = state.ok_or_else(|| RepositoryError::Conflict(name.clone()))?;
-        let document = document::encode(&name, point)?;
-        store.commit(&name, document.clone()).await?;
-        // Another writer may have taken this number so long ago that its point is pruned. This one is then not listed.
-        let dropped = state.pruned.dropped.clone();
-        state.pruned.update(store).await?;
-        if point.number < state.pruned.first {
-            return Err(RepositoryError::Conflict(name));
-        }
-        state.advance(point.clone(), &document);
-        // It must not continue a stream that was dropped meanwhile.
-        self.state = Some(state).filter(|state| state.pruned.dropped == dropped);
-        Ok(())
     }
 }

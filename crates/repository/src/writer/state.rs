@@ -16,7 +16,8 @@ use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
-use lifeboat_engine::internal::backup::{Baseline, Continuity, StreamChange};
+use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity, StreamChange};
 
 /// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
 const MAX_PARTS: usize = 20_000;
@@ -64,6 +65,8 @@ pub(super) struct Chain {
     pub(super) is_incomplete: bool,
     /// Whether its parts are encrypted to earlier recipients.
     has_old_keys: bool,
+    /// Why it was abandoned, until a full backup has replaced it.
+    damage: Option<String>,
 }
 
 impl Chain {
@@ -82,7 +85,16 @@ impl Chain {
             since: version.since,
             is_incomplete: version.is_incomplete,
             has_old_keys: recipients.texts() != repository.recipients.texts(),
+            damage: None,
         })
+    }
+
+    /// Forgets its parts, so that no change continues them.
+    fn abandon(&mut self, stream: &str, damage: &RepositoryError) -> Finding {
+        self.parts.clear();
+        self.damage = Some(damage.to_string());
+        let text = format!("stream {stream} gets a full backup: {damage}");
+        Finding::new(topics::REPOSITORY_DAMAGED, text).of_stream(stream)
     }
 }
 
@@ -136,8 +148,7 @@ impl State {
                 None => Default::default(),
             };
             let mut parts = unless_damaged(parts)?.unwrap_or_else(|error| {
-                let text = format!("stream {stream} gets a full backup: {error}");
-                findings.push(Finding::new(topics::REPOSITORY_DAMAGED, text).of_stream(stream));
+                findings.push(chain.abandon(stream, &error));
                 Vec::new()
             });
             // A part with a reserved number can get its point while a prune drops that number.
@@ -164,6 +175,41 @@ impl State {
             baselines,
             chains,
         })
+    }
+
+    /// Returns the streams whose next version can need earlier parts.
+    pub(super) fn continued_streams(&self) -> impl Iterator<Item = &String> {
+        let chains = self.chains.iter();
+        chains.filter_map(|(stream, chain)| (!chain.parts.is_empty()).then_some(stream))
+    }
+
+    /// Whether the next version of a stream can need this object.
+    pub(super) fn has_part(&self, stream: &str, object: &str) -> bool {
+        let chain = self.chains.get(stream);
+        chain
+            .zip(PartId::parse(object))
+            .is_some_and(|(chain, id)| chain.parts.contains(&id))
+    }
+
+    /// Makes the next backup of a stream a full one, and says why.
+    pub(super) fn abandon_chain(&mut self, stream: &str, damage: &RepositoryError) -> Finding {
+        if let Some(baseline) = self.baselines.get_mut(stream) {
+            baseline.request_full_backup();
+        }
+        let chain = self.chains.entry(stream.to_owned()).or_default();
+        chain.abandon(stream, damage)
+    }
+
+    /// Adds the damage to the failure of each stream that keeps a damaged chain. Audits find the object there.
+    pub(super) fn add_damage_to_failures(&self, changes: &mut Changes) {
+        for (stream, record) in &mut changes.record.streams {
+            if let StreamRecord::Failed { reason } = record
+                && let Some(chain) = self.chains.get(stream)
+                && let Some(damage) = &chain.damage
+            {
+                *reason = format!("{reason}; its earlier state can't be restored: {damage}");
+            }
+        }
     }
 
     /// Reads what users have accepted since the last point. A dropped stream is left to the next commit, which reads the state again.
@@ -271,6 +317,7 @@ impl State {
                 .retain(|part| version.earlier.contains(part.point));
             chain.reserved_parts.clone_from(&version.reserved_parts);
             chain.has_old_keys = false;
+            chain.damage = None;
             chain.parts.extend(PartId::parse(&version.part));
             (chain.since, chain.is_incomplete) = (version.since, version.is_incomplete);
             if chain.parts.len() >= MAX_PARTS {

@@ -7,7 +7,7 @@ use lifeboat_repository::internal::{PruneOptions, Repository, RepositoryError, R
 use tokio::sync::watch;
 
 use super::link::Link;
-use super::service::{Continuous, PruneReport};
+use super::service::{Continuous, PruneReport, take_damage};
 use crate::command::conclusion::Conclusion;
 use crate::command::repo::cut_off;
 use crate::command::{Failure, Outcome};
@@ -54,6 +54,9 @@ impl Continuous<'_> {
     ) -> Failure {
         let mut noted = BTreeSet::new();
         loop {
+            if take_damage(status) {
+                writer.request_verification();
+            }
             let connection = link.connection().clone();
             let failed = |failure| self.record_failure(&failure, status);
             let interval = self.interval / (1 + u32::from(link.is_alternating()));

@@ -160,10 +160,18 @@ impl Continuous<'_> {
                     failure.exit
                 }
             };
-            status.send_modify(|status| status.failed_prunes += u64::from(exit != Exit::Done));
+            status.send_modify(|status| {
+                status.failed_prunes += u64::from(exit != Exit::Done);
+                status.has_found_damage |= exit == Exit::Damaged;
+            });
             pause_for((keep / PRUNES_PER_KEEP).min(MAX_PRUNE_INTERVAL)).await;
         }
     }
+}
+
+/// Whether a prune has found damage since the last call.
+pub(super) fn take_damage(status: &watch::Sender<WriterStatus<impl Target>>) -> bool {
+    status.send_if_modified(|status| std::mem::take(&mut status.has_found_damage))
 }
 
 async fn write_metrics_file(

@@ -7,7 +7,7 @@ use lifeboat_repository::internal::{RepositoryError, SystemRepository, SystemRou
 use lifeboat_wait::pause_for;
 use tokio::sync::watch;
 
-use super::service::{Continuous, PruneReport};
+use super::service::{Continuous, PruneReport, take_damage};
 use crate::cli::SystemConnect;
 use crate::command::conclusion::Conclusion;
 use crate::command::repo::prune_system;
@@ -58,6 +58,9 @@ impl Continuous<'_> {
     ) -> Failure {
         let (mut noted, connections) = (BTreeSet::new(), Logins::default());
         loop {
+            if take_damage(status) {
+                writer.request_verification();
+            }
             let mut next = Instant::now() + LOGIN_PAUSE;
             let round = async {
                 let (system, mut logins) = connect.open().await?;

@@ -102,7 +102,7 @@ topics! {
     NO_LOGIN: Unchecked = "no-login";
     /// A stream whose messages the login may not read. Only messages show a rollback.
     UNREAD_MESSAGES: Unchecked = "unread-messages";
-    /// Backups whose archives a triage has not read within its time limit.
+    /// Backups whose archives a triage has not read within its time limit, or parts of a repository that a backup could not read.
     UNREAD_BACKUPS: Unchecked = "unread-backups";
     /// A bucket, mirror or source of which a triage has compared only a sample, although servers have restarted since the newest backup.
     SAMPLED: Unchecked = "sampled";
