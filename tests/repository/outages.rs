@@ -163,8 +163,8 @@ async fn idle_streams_cost_no_requests_and_one_read_of_their_point() {
         requests += 1;
     }
     assert!((5..25).contains(&requests), "{requests}");
-    // Each stream needs one list of its parts.
-    assert!(context.metric("requests").unwrap() < 70.0);
+    // Each stream needs one list of its parts, and its verification another list and a read of each part.
+    assert!(context.metric("requests").unwrap() < 70.0 + 40.0 + 41.0);
     context.run("repo export out", 0);
     let exported = context.lifeboat.home.path().join("out/S0/stream.tar.s2");
     assert_eq!(read_archive(&exported).unwrap().messages.len(), 4);
