@@ -9,6 +9,7 @@ mod healing;
 mod incidents;
 mod large_parts;
 mod lookalikes;
+mod names;
 mod needs_s3;
 mod outages;
 mod partitions;

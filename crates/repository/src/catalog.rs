@@ -74,9 +74,7 @@ impl Pruned {
         let mut point = Point::read(store, number).await?;
         for (stream, last) in &self.dropped {
             if point.streams.get(stream).is_some_and(|own| own <= last) {
-                point.streams.remove(stream);
-                point.versions.remove(stream);
-                point.unconfirmed.remove(stream);
+                point.drop_stream(stream);
             }
         }
         Ok(point)

@@ -200,11 +200,9 @@ impl Repository {
 
 /// Fails if patterns select none of `all` streams of a point, or if all selected ones have failed.
 fn check_selection(point: &Point, all: &[&str], names: &NameFilter) -> Result<()> {
-    let mut unsaved = point
-        .unconfirmed
-        .iter()
-        .filter(|(stream, _)| names.matches(stream));
-    let failed = unsaved.find_map(|(stream, one)| Some((stream, one.failure.as_ref()?)));
+    let failed = point
+        .absent_streams()
+        .find(|(stream, _)| names.matches(stream));
     if all.iter().any(|stream| names.matches(stream)) || (failed.is_none() && !names.has_patterns())
     {
         return Ok(());
@@ -235,14 +233,12 @@ fn begin_record(point: &Point, names: &NameFilter) -> AccountRecord {
         .streams()
         .map(|stream| (stream.to_owned(), StreamRecord::Excluded));
     record.streams.extend(excluded);
-    for (stream, unconfirmed) in point
-        .unconfirmed
-        .iter()
-        .filter(|(stream, _)| names.matches(stream))
-    {
-        if let (None, Some(reason)) = (unconfirmed.last_read_at, unconfirmed.failure.clone()) {
-            let failed = StreamRecord::Failed { reason };
-            record.streams.insert(stream.clone(), failed);
+    for (stream, reason) in point.absent_streams() {
+        if names.matches(stream) {
+            let reason = reason.to_owned();
+            record
+                .streams
+                .insert(stream.to_owned(), StreamRecord::Failed { reason });
         }
     }
     record

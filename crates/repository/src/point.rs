@@ -26,6 +26,8 @@ use lifeboat_archive::internal::model::accident::Request;
 use lifeboat_archive::internal::{Sequences, sequences_as_text};
 use lifeboat_engine::internal::backup::Baseline;
 
+const DROPPED: &str = "`repo prune` has removed it from this point";
+
 /// A restore point of an account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -85,6 +87,9 @@ pub struct Point {
     /// The streams that it has taken from earlier points, for which they were read.
     #[serde(skip)]
     pub(crate) taken_back: BTreeSet<String>,
+    /// The streams that it had, and that a prune has removed from it.
+    #[serde(skip)]
+    pub(crate) dropped: BTreeSet<String>,
 }
 
 /// A point whose time is before that of its predecessor.
@@ -178,6 +183,31 @@ impl Point {
         unconfirmed
             .and_then(|one| one.last_read_at)
             .unwrap_or(self.ended_at)
+    }
+
+    /// Removes a stream whose parts a prune has deleted. The point is incomplete then.
+    pub(crate) fn drop_stream(&mut self, stream: &str) {
+        self.streams.remove(stream);
+        self.versions.remove(stream);
+        self.unconfirmed.remove(stream);
+        self.dropped.insert(stream.to_owned());
+        self.missing
+            .push(format!("stream {stream} is missing: {DROPPED}"));
+    }
+
+    /// Whether a prune has removed streams from it.
+    pub fn has_dropped_streams(&self) -> bool {
+        !self.dropped.is_empty()
+    }
+
+    /// Returns the streams of the account of which it has no state, each with the reason.
+    pub(crate) fn absent_streams(&self) -> impl Iterator<Item = (&str, &str)> {
+        let unsaved = self
+            .unconfirmed
+            .keys()
+            .filter(|stream| !self.streams.contains_key(*stream));
+        let failed = unsaved.filter_map(|stream| Some((stream.as_str(), self.failure_of(stream)?)));
+        failed.chain(self.dropped.iter().map(|stream| (stream.as_str(), DROPPED)))
     }
 
     /// Returns why a stream could not be read for this point.

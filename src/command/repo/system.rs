@@ -40,8 +40,9 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
         .into_iter()
         .rev()
     {
-        let point = repository.point(number).await?;
+        let mut point = repository.point(number).await?;
         let totals = account_points.sum_up(&repository, &point).await?;
+        point.record.missing.extend(totals.missing);
         lines.push(format!(
             "{}; {}, {} added, {}",
             report::system_point_text(&point),

@@ -13,6 +13,8 @@ pub(super) struct Totals {
     pub(super) messages: u64,
     pub(super) added_messages: u64,
     pub(super) added_bytes: u64,
+    /// What the points lack from which a prune has removed streams.
+    pub(super) missing: Vec<String>,
 }
 
 /// The points that were read, by the id of their account.
@@ -56,6 +58,12 @@ impl AccountPoints {
                 read => read?,
             };
             totals.messages += point.messages;
+            if point.has_dropped_streams() {
+                let lacks = point.missing.iter();
+                totals
+                    .missing
+                    .extend(lacks.map(|lack| format!("account {id}: {lack}")));
+            }
             if is_new {
                 totals.added_messages += point.added_messages;
                 totals.added_bytes += point.added_bytes;

@@ -14,7 +14,7 @@ use crate::export::{Export, ExportOptions};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
-use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::compat::remarks::{AccountMention, findings_of};
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::{Staging, SystemRecord};
@@ -56,6 +56,7 @@ impl SystemRepository {
             select(&mut record, filter);
             let (mut damage, mut missing) = (Vec::new(), Findings::default());
             let mut is_last_good = false;
+            let mut absences = Vec::new();
             for (id, entry) in &mut record.accounts {
                 let name = &entry.name;
                 if let Some(object) = entry.jwt.take() {
@@ -79,13 +80,15 @@ impl SystemRepository {
                     missing.extend(choice.findings.in_account(name));
                     let open = choice.incidents.into_iter();
                     incidents.extend(open.map(|incident| (name.clone(), incident)));
-                    if had_selected(&own, &names) {
+                    if own.streams().any(|stream| names.matches(stream)) {
                         let export = repository
                             .export(&own, &names, &staging.path().join(&directory), options)
                             .await?;
                         accounts.insert(name.clone(), export);
                         (entry.directory, entry.began_at) =
                             (Some(directory), Some(time_text(own.began_at)));
+                    } else {
+                        absences.extend(describe_absent(&own, name, &names));
                     }
                     Ok(())
                 };
@@ -99,6 +102,7 @@ impl SystemRepository {
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.ended_at = time_text(point.ended_at);
             record.missing.extend(damage);
+            record.missing.extend(absences);
             let unselected = point.describe_unselected(|id| record.accounts.contains_key(id));
             missing.add_all(topics::UNSELECTED_STREAM, unselected);
             record.notes.extend(point.describe_gone());
@@ -127,12 +131,18 @@ fn select(record: &mut SystemRecord, filter: &SystemFilter) {
     (record.accounts).retain(|id, one| filter.streams_of(id, &one.name).is_some());
 }
 
-fn had_selected(point: &Point, names: &NameFilter) -> bool {
+/// Describes the selected streams of an account that has nothing to export.
+fn describe_absent(point: &Point, account: &str, names: &NameFilter) -> Vec<String> {
     point
-        .streams
-        .keys()
-        .chain(point.unconfirmed.keys())
-        .any(|one| names.matches(one))
+        .absent_streams()
+        .filter(|(stream, _)| names.matches(stream))
+        .map(|(stream, reason)| {
+            format!(
+                "{} lacks stream {stream}: {reason}",
+                AccountMention(account)
+            )
+        })
+        .collect()
 }
 
 fn name_account(name: &str, error: RepositoryError) -> RepositoryError {

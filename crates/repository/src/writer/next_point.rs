@@ -61,6 +61,7 @@ pub(super) fn next_point(
         lifeboat: lifeboat_archive::internal::release::version(),
         inherited: Arc::default(),
         taken_back: BTreeSet::new(),
+        dropped: BTreeSet::new(),
     };
     for (stream, record) in &changes.record.streams {
         if let StreamRecord::Failed { reason } = record {
@@ -321,6 +322,7 @@ pub(super) fn differs(point: &Point, previous: &Point) -> bool {
         || point.owner != previous.owner
         || point.origin.account != previous.origin.account
         || point.is_clock_step()
+        || previous.has_dropped_streams()
         || point.unexplained != previous.unexplained
         || failed(point) != failed(previous)
 }
