@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use lifeboat_repository::internal::{
-    Identities, Moment, Repository, RepositoryError, SystemRepository,
+    Identities, Moment, Repository, RepositoryError, SystemPoint, SystemRepository,
 };
 
 use super::Failure;
@@ -48,7 +48,15 @@ pub(super) async fn location_of(location: &str, account: &Origin) -> Result<Stri
 pub(super) struct StreamPlace {
     pub(super) location: String,
     pub(super) stream: String,
-    pub(super) moment: Option<Moment>,
+    /// Set if the user has named the repository of its system.
+    pub(super) system: Option<SystemPlace>,
+}
+
+/// An account in a point of its system.
+pub(super) struct SystemPlace {
+    pub(super) repository: SystemRepository,
+    pub(super) point: SystemPoint,
+    pub(super) id: String,
 }
 
 impl StreamPlace {
@@ -67,7 +75,7 @@ impl StreamPlace {
                 None => Ok(Self {
                     location: location.to_owned(),
                     stream,
-                    moment,
+                    system: None,
                 }),
                 Some(_) => Err(Failure::new(
                     Exit::Usage,
@@ -91,14 +99,15 @@ impl StreamPlace {
             );
             return Err(Failure::new(Exit::Usage, text));
         };
-        let moment = match moment {
-            Some(Moment::Point(_) | Moment::Time(_)) => Some(Moment::Point(point.points[*id])),
-            moment => moment,
-        };
+        let id = (*id).to_owned();
         Ok(Self {
             location: location.clone(),
             stream,
-            moment,
+            system: Some(SystemPlace {
+                repository: system,
+                point,
+                id,
+            }),
         })
     }
 }

@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::Failure;
-use super::repo_place::StreamPlace;
+use super::repo_place::{StreamPlace, SystemPlace};
 use crate::cli::FromRepo;
 use crate::environment::DrillServers;
 use crate::exit::Exit;
@@ -20,7 +20,7 @@ use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_engine::internal::jetstream::Connection;
 
-pub(super) use exported::{Exported, export_system, work_directory};
+pub(super) use exported::{Exported, export_options, export_system, work_directory};
 
 /// An ordinary backup. An exported one is removed when this is dropped.
 pub(super) struct Source {
@@ -64,13 +64,22 @@ impl Source {
                 is_stream: false,
             });
         }
+        Self::of_point(purpose, from, None, names).await
+    }
+
+    async fn of_point(
+        purpose: Purpose,
+        from: &FromRepo,
+        system: Option<&SystemPlace>,
+        names: &NameFilter,
+    ) -> Result<Self, Failure> {
         let scratch = Scratch::for_transient_backups(&work_directory(from.work_dir.as_deref()))?;
         let path = scratch.path().join("point");
-        let exported = Exported::write(purpose, from, names, &path).await?;
+        let exported = Exported::write(purpose, from, system, names, &path).await?;
         if exported.export.streams.is_empty() {
             let text = format!(
                 "point {} has no streams; `lifeboat repo list` shows the earlier points",
-                exported.choice.point.number
+                exported.number
             );
             return Err(Failure::new(Exit::Usage, text));
         }
@@ -131,11 +140,10 @@ impl Source {
         let place = StreamPlace::find(location, &argument.to_string_lossy(), from.at).await?;
         let from = FromRepo {
             repo: Some(place.location),
-            at: place.moment,
             ..from.clone()
         };
-        let mut source =
-            Self::of_account_for(purpose, None, &from, &only_stream(&place.stream)?).await?;
+        let names = only_stream(&place.stream)?;
+        let mut source = Self::of_point(purpose, &from, place.system.as_ref(), &names).await?;
         source.path.push(place.stream);
         source.is_stream = true;
         Ok(source)

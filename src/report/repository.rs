@@ -33,6 +33,10 @@ pub(crate) struct Listing {
     /// The streams of the last of these points.
     pub(crate) streams: BTreeMap<String, StreamAtPoint>,
     pub(crate) incidents: Vec<Incident>,
+    /// The points that have recorded them.
+    pub(crate) with_incident: Sequences,
+    /// In the list of a system, the repository of the account. The points of the incidents are in that repository.
+    pub(crate) account_location: Option<String>,
     pub(crate) events: Events,
     pub(crate) damage: Vec<String>,
 }
@@ -136,6 +140,7 @@ pub(crate) fn listing_json(listing: &Listing) -> Value {
         "stream": listing.selected.as_ref().map(|(name, messages)| json!({ "name": name, "messages": messages })),
         "streams": listing.streams,
         "incidents": listing.incidents,
+        "account_repository": listing.account_location,
         "damage": listing.damage,
     }))
 }
@@ -149,12 +154,8 @@ fn points_table(listing: &Listing) -> Table {
     );
     points.set_header(["time", "point", "streams", &messages, "added", "size", ""]);
     for point in &listing.points {
-        let has_incident = listing
-            .incidents
-            .iter()
-            .any(|one| one.point == point.number);
         let marks = [
-            (has_incident, "incident"),
+            (listing.with_incident.contains(point.number), "incident"),
             (!point.missing.is_empty(), "incomplete"),
         ];
         let marks = marks
@@ -242,10 +243,15 @@ pub(crate) fn repository_verification_text(report: &VerifyReport, result: Verify
             true => String::new(),
             false => format!("stream {} of ", list_first(MAX_NAMED, &damage.streams)),
         };
-        lines.push(format!(
-            "{object} {}: it affects {streams}{}",
-            damage.reason,
+        // A system can have pruned its point, while the account keeps its own.
+        let points = if damage.points.is_empty() {
+            String::from("a state that is kept for an incident or a hold")
+        } else {
             points_text(&damage.points)
+        };
+        lines.push(format!(
+            "{object} {}: it affects {streams}{points}",
+            damage.reason
         ));
     }
     if !report.incomplete.is_empty() {

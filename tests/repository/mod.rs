@@ -15,3 +15,9 @@ mod outages;
 mod partitions;
 mod points;
 mod recipients;
+
+cases! {
+    numbering:
+    listed_point_of_a_late_account_restores_what_the_list_shows,
+    point_of_a_system_is_incomplete_without_a_dropped_stream,
+}

@@ -195,6 +195,13 @@ impl Point {
             .push(format!("stream {stream} is missing: {DROPPED}"));
     }
 
+    /// Removes what it has added, for a list that shows it a second time.
+    pub fn mark_repeated(&mut self) {
+        self.added_messages = 0;
+        self.added_bytes = 0;
+        self.requests = StoredRequests::default();
+    }
+
     /// Whether a prune has removed streams from it.
     pub fn has_dropped_streams(&self) -> bool {
         !self.dropped.is_empty()

@@ -120,6 +120,25 @@ impl Repository {
 }
 
 impl VerifyReport {
+    pub(crate) fn clear_points(&mut self) {
+        self.incomplete.clear();
+        for damage in self.damage.values_mut() {
+            damage.points.clear();
+        }
+    }
+
+    /// Says of point `to` what the `original` report says of point `from`.
+    pub(crate) fn copy_point(&mut self, original: &Self, from: u64, to: u64) {
+        if original.incomplete.contains(from) {
+            self.incomplete.insert(to);
+        }
+        for (damage, original) in self.damage.values_mut().zip(original.damage.values()) {
+            if original.points.contains(from) {
+                damage.points.insert(to);
+            }
+        }
+    }
+
     fn add(&mut self, (object, reason): Defect, point: u64) -> &mut Damage {
         let damage = self.damage.entry(object).or_default();
         damage.reason = reason;

@@ -58,9 +58,25 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
             point => listing.points.push(point?),
         }
     }
+    listing.with_incident = listing
+        .incidents
+        .iter()
+        .map(|incident| incident.point)
+        .collect();
+    print_listing(&repository, listing, options.stream.clone(), options).await
+}
+
+/// Adds the events and the streams of the listed points, and prints the result.
+pub(super) async fn print_listing(
+    repository: &Repository,
+    mut listing: Listing,
+    stream: Option<String>,
+    options: &RepoList,
+) -> Outcome {
     let identities = read_identities(&options.identity)?;
-    listing.events = Events::new(&listing.incidents, &listing.points, &identities, None);
-    if let Some(name) = options.stream.clone() {
+    let account = listing.account_location.as_deref();
+    listing.events = Events::new(&listing.incidents, &listing.points, &identities, account);
+    if let Some(name) = stream {
         let mut messages = BTreeMap::new();
         for point in &listing.points {
             messages.extend(
@@ -121,7 +137,8 @@ pub(super) fn result_of(verified: &VerifyReport) -> VerifyResult {
 pub(super) async fn export(options: &RepoExport) -> Outcome {
     start_output(&options.output);
     let (names, directory) = (NameFilter::from(&options.names), options.directory.clone());
-    let exported = Exported::write(Purpose::Export, &options.source, &names, &directory).await?;
+    let exported =
+        Exported::write(Purpose::Export, &options.source, None, &names, &directory).await?;
     let (notes, written) = (read_notes(&directory), directory.clone());
     let verified = run_with_progress("verifying", options.output.no_progress, move |on_read| {
         verify_account(

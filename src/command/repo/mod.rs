@@ -1,13 +1,12 @@
 //! `repo`: lists, verifies, exports and prunes the repository of an account or of a system.
 
 mod account;
+mod stream;
 mod system;
 mod totals;
 
 use super::Outcome;
-use super::repo_place::StreamPlace;
-use crate::cli::{Location, Repo, RepoList};
-use crate::ui;
+use crate::cli::Repo;
 pub(super) use account::cut_off;
 pub(super) use system::prune_system;
 
@@ -26,7 +25,7 @@ pub(super) async fn run(command: Repo) -> Outcome {
     }
     match &command {
         Repo::List(options) => match &options.stream {
-            Some(name) => list_stream(options, name).await,
+            Some(name) => stream::list(options, name).await,
             None => system::list(options).await,
         },
         Repo::Verify(options) => system::verify(options).await,
@@ -41,20 +40,4 @@ pub(super) async fn run(command: Repo) -> Outcome {
         // These options concern one account, and the error says where its repository is.
         Repo::Prune(_) => outcome,
     }
-}
-
-/// Lists the points of the stream's account.
-async fn list_stream(options: &RepoList, name: &str) -> Outcome {
-    let place = StreamPlace::find(&options.location.repo, name, options.at).await?;
-    ui::status(&format!("note: these are the points of {}", place.location));
-    let options = RepoList {
-        identity: options.identity.clone(),
-        location: Location {
-            repo: place.location,
-        },
-        at: place.moment,
-        stream: Some(place.stream),
-        ..*options
-    };
-    account::list(&options).await
 }

@@ -1,5 +1,6 @@
 //! The commands of `repo` for a system. They run those of an account for each one in the newest point.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytesize::ByteSize;
@@ -91,7 +92,7 @@ pub(super) async fn verify(options: &RepoVerify) -> Outcome {
     let (mut damage, newest) = (repository.verify().await?, repository.choose(None).await?);
     let lacks = findings_of(&newest.record.missing, &[]);
     let mut exits = vec![Conclusion::new(&lacks, &Allowances::default()).report()];
-    let (mut lines, mut accounts) = (Vec::new(), Map::new());
+    let mut reports = BTreeMap::new();
     for (id, name, location) in repository.accounts(&newest) {
         let verifying = async {
             let account = Repository::open(&location).await?;
@@ -100,22 +101,28 @@ pub(super) async fn verify(options: &RepoVerify) -> Outcome {
         };
         match verifying.await {
             Ok(verified) => {
-                let result = result_of(&verified);
-                exits.push(result.into());
-                lines.push(format!(
-                    "account {name}: {}",
-                    report::repository_verification_text(&verified, result)
-                ));
-                accounts.insert(
-                    name.to_owned(),
-                    report::repository_verification_json(&verified, result),
-                );
+                reports.insert(id, verified);
             }
             Err(error @ (RepositoryError::Store { .. } | RepositoryError::Unsupported { .. })) => {
                 return Err(error.into());
             }
             Err(error) => damage.push(format!("account {name}: {error}")),
         }
+    }
+    repository.renumber(&mut reports).await?;
+    let (mut lines, mut accounts) = (Vec::new(), Map::new());
+    for (id, verified) in &reports {
+        let name = &newest.record.accounts[*id].name;
+        let result = result_of(verified);
+        exits.push(result.into());
+        lines.push(format!(
+            "account {name}: {}",
+            report::repository_verification_text(verified, result)
+        ));
+        accounts.insert(
+            name.clone(),
+            report::repository_verification_json(verified, result),
+        );
     }
     lines.extend(damage.iter().map(|text| format!("damaged: {text}")));
     let exit = worst_exit(
@@ -209,7 +216,7 @@ pub(crate) async fn prune_system(
         match pruning.await.map_err(Failure::from) {
             Ok(summary) => {
                 pruned.lines.push(format!(
-                    "account {name}: {}",
+                    "account {name}, in {location}: {}",
                     report::prune_text(&summary, &options)
                 ));
                 pruned

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::cli::FromRepo;
 use crate::command::Failure;
-use crate::command::repo_place::{open_system, read_identities};
+use crate::command::repo_place::{SystemPlace, open_system, read_identities};
 use crate::report::{moments_text, system_point_text};
 use crate::ui;
 use lifeboat_archive::internal::model::finding::Findings;
@@ -25,17 +25,21 @@ const TO_UNDO: &str = "to undo";
 
 /// A point that was exported.
 pub(in crate::command) struct Exported {
+    /// The repository that the user has named.
     location: String,
+    /// The number of the point in that repository.
+    pub(super) number: u64,
     catalog: Catalog,
-    pub(in crate::command) choice: Choice,
+    choice: Choice,
     pub(in crate::command) export: Export,
 }
 
 impl Exported {
-    /// Exports the point that the arguments select.
+    /// Exports the point that the arguments select, or the one that the account has in a point of its `system`.
     pub(in crate::command) async fn write(
         purpose: Purpose,
         from: &FromRepo,
+        system: Option<&SystemPlace>,
         names: &NameFilter,
         target: &Path,
     ) -> Result<Self, Failure> {
@@ -43,13 +47,26 @@ impl Exported {
         let repository = Repository::open(&location).await?;
         let options = export_options(from)?;
         let catalog = repository.catalog().await?;
-        let choice = catalog.choose_for(purpose, from.at, names).await?;
+        let choice = match system {
+            Some(place) => {
+                let number = place.point.points[&place.id];
+                catalog
+                    .choose_for_system(purpose, from.at, number, names)
+                    .await?
+            }
+            None => catalog.choose_for(purpose, from.at, names).await?,
+        };
         if purpose != Purpose::Recovery {
-            announce_choice(&choice);
+            announce_choice(&choice, system.map(|_| location.as_str()));
         }
-        let export = Box::pin(repository.export(&choice.point, names, target, &options)).await?;
+        let mut point = choice.point.clone();
+        if let Some(place) = system {
+            point = place.point.adopt(&place.id, point);
+        }
+        let export = Box::pin(repository.export(&point, names, target, &options)).await?;
         Ok(Self {
-            location,
+            location: system.map_or(location, |place| place.repository.location().to_owned()),
+            number: point.number,
             catalog,
             choice,
             export,
@@ -77,17 +94,17 @@ impl Exported {
         let choice = if self.choice.moment == Moment::LastGood {
             String::from("last good state")
         } else {
-            format!("point {}", self.choice.point.number)
+            format!("point {}", self.number)
         };
         moments_text(&self.location, &choice, &self.export.streams)
     }
 
     pub(in crate::command) fn json(&self) -> Value {
-        json!({ "repository": self.location, "number": self.choice.point.number, "origin": self.choice.point.origin, "streams": self.export.streams })
+        json!({ "repository": self.location, "number": self.number, "origin": self.choice.point.origin, "streams": self.export.streams })
     }
 }
 
-fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
+pub(in crate::command) fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
     let mut options = ExportOptions::default();
     options.work_directory = work_directory(from.work_dir.as_deref());
     options.identities = read_identities(&from.identity)?;
@@ -152,8 +169,8 @@ fn announce_last_good(export: &SystemExport) {
         .for_each(ui::status);
 }
 
-/// Says how a point differs from what the user may expect of a moment.
-fn announce_choice(choice: &Choice) {
+/// Says how a point differs from what the user may expect of a moment. `account` is its location inside a system.
+fn announce_choice(choice: &Choice, account: Option<&str>) {
     let point = &choice.point;
     if let Moment::Time(time) = choice.moment {
         let (moment, age) = (
@@ -176,6 +193,7 @@ fn announce_choice(choice: &Choice) {
     // Otherwise, the findings name the incidents.
     if choice.findings.is_empty() {
         for incident in &choice.incidents {
+            let incident = incident.describe(account, &Identities::default());
             ui::status(&format!("{label}: {incident}"));
         }
     }

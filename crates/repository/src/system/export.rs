@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::point::SystemPoint;
 use super::repository::SystemRepository;
-use crate::catalog::Moment;
+use crate::catalog::{Catalog, Moment};
 use crate::choice::{Choice, Purpose, find_open_losses};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::export::{Export, ExportOptions};
@@ -73,9 +73,11 @@ impl SystemRepository {
                 let exporting = async {
                     let location = self.account_location(&directory);
                     let repository = open_account(&location).await?;
-                    let choice = choose(&repository, purpose, moment, *number, &names).await?;
-                    let mut own = choice.point;
-                    own.ended_at = point.moment_of(id, &own);
+                    let catalog = repository.catalog().await?;
+                    let choice = catalog
+                        .choose_for_system(purpose, moment, *number, &names)
+                        .await?;
+                    let own = point.adopt(id, choice.point);
                     is_last_good |= choice.moment == Moment::LastGood;
                     missing.extend(choice.findings.in_account(name));
                     let open = choice.incidents.into_iter();
@@ -160,34 +162,38 @@ async fn open_account(location: &str) -> Result<Repository> {
     }
 }
 
-/// Chooses the point of an account that belongs to a point of its system.
-async fn choose(
-    repository: &Repository,
-    purpose: Purpose,
-    moment: Option<Moment>,
-    number: u64,
-    names: &NameFilter,
-) -> Result<Choice> {
-    let location = repository.location();
-    let catalog = repository.catalog().await?;
-    if !catalog.numbers().contains(number) {
-        return Err(RepositoryError::damaged(
-            location,
-            format!("no longer has point {number}"),
-        ));
+impl Catalog {
+    /// Chooses the point of an account that has this `number` in a point of its system.
+    ///
+    /// # Errors
+    /// Those of [`Self::choose`].
+    pub async fn choose_for_system(
+        &self,
+        purpose: Purpose,
+        moment: Option<Moment>,
+        number: u64,
+        names: &NameFilter,
+    ) -> Result<Choice> {
+        let location = self.store.location();
+        if !self.numbers().contains(number) {
+            return Err(RepositoryError::damaged(
+                location,
+                format!("no longer has point {number}"),
+            ));
+        }
+        let mut incidents = self.incidents().await?;
+        incidents.retain(|one| one.point <= number && names.matches(&one.stream));
+        let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
+        let own = if is_last_good && !incidents.is_empty() {
+            Moment::LastGood
+        } else {
+            Moment::Point(number)
+        };
+        let choice = self.choose_for(purpose, Some(own), names).await?;
+        Ok(Choice {
+            findings: find_open_losses(purpose, moment, &incidents, Some(location)),
+            incidents,
+            ..choice
+        })
     }
-    let mut incidents = catalog.incidents().await?;
-    incidents.retain(|one| one.point <= number && names.matches(&one.stream));
-    let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
-    let own = if is_last_good && !incidents.is_empty() {
-        Moment::LastGood
-    } else {
-        Moment::Point(number)
-    };
-    let choice = catalog.choose_for(purpose, Some(own), names).await?;
-    Ok(Choice {
-        findings: find_open_losses(purpose, moment, &incidents, Some(location)),
-        incidents,
-        ..choice
-    })
 }

@@ -189,15 +189,17 @@ impl SystemPoint {
         }
     }
 
-    /// Returns until when an account is known to have had the state of its point. One that has not changed gets no new point.
-    pub(super) fn moment_of(&self, id: &str, own: &Point) -> OffsetDateTime {
+    /// Gives the point of an account the number and the times of this point, which are those that users see and select. An
+    /// account that has not changed gets no new point, so its own can be older.
+    pub fn adopt(&self, id: &str, mut point: Point) -> Point {
         let entry = self.record.accounts.get(id);
-        match !self.keeps_earlier_state(id)
-            && entry.is_some_and(|one| !self.lacks_part_of(&one.name))
-        {
-            true => own.ended_at.max(self.ended_at),
-            false => own.ended_at,
+        let is_read = !self.keeps_earlier_state(id)
+            && entry.is_some_and(|account| !self.lacks_part_of(&account.name));
+        if is_read {
+            point.ended_at = point.ended_at.max(self.ended_at);
         }
+        point.number = self.number;
+        point
     }
 
     pub(super) fn has_content_of(&self, other: &Self) -> bool {

@@ -1,6 +1,6 @@
 //! Opens the repository of a system, and reads and removes its points and JWTs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
 
 use futures_util::{StreamExt as _, stream};
@@ -13,6 +13,7 @@ use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::keys::{Identities, Recipients};
 use crate::repository::{ACCOUNTS, Repository, SETTINGS, SYSTEM};
 use crate::store::{PARALLEL, Store};
+use crate::verify::VerifyReport;
 use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::sha256;
 
@@ -232,6 +233,33 @@ impl SystemRepository {
             );
         }
         Ok(damage)
+    }
+
+    /// Replaces the numbers in the verifications of accounts, which are given by id, with those of the system's points.
+    ///
+    /// # Errors
+    /// If the store can't be read.
+    pub async fn renumber(&self, reports: &mut BTreeMap<&str, VerifyReport>) -> Result<()> {
+        let mut originals = reports.clone();
+        originals.retain(|_, report| !report.damage.is_empty() || !report.incomplete.is_empty());
+        if originals.is_empty() {
+            return Ok(());
+        }
+        reports.values_mut().for_each(VerifyReport::clear_points);
+        let mut points = stream::iter(self.numbers().await?)
+            .map(|number| self.point(number))
+            .buffered(PARALLEL);
+        while let Some(point) = points.next().await {
+            let Ok(point) = unless_damaged(point)? else {
+                continue;
+            };
+            for (id, report) in reports.iter_mut() {
+                if let Some((original, number)) = originals.get(id).zip(point.points.get(*id)) {
+                    report.copy_point(original, *number, point.number);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Stores a JWT, unless the object of an `earlier` point has it. The name has the digests of the JWT and of the object, so
