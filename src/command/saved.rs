@@ -347,7 +347,7 @@ fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
         .then(|| String::from("it lacks messages or consumers"));
     Backup {
         path: location.into(),
-        taken_at: stream.at,
+        taken_at: stream.read_until,
         messages: stream.messages,
         last_sequence: stream.last_sequence,
         missing: missing.into_iter().collect(),

@@ -82,6 +82,7 @@ fn points_text(numbers: &Sequences) -> String {
 fn point_json(point: &Point) -> Value {
     json!({
         "number": point.number,
+        "time": time_text(point.time()),
         "began_at": time_text(point.began_at),
         "ended_at": time_text(point.ended_at),
         "streams": point.streams().collect::<Vec<_>>(),
@@ -100,7 +101,7 @@ pub(crate) fn round_text(round: &Round) -> String {
     let mut text = format!(
         "point {} at {}: {} of {} changed, {} added, {}",
         point.number,
-        time_text(point.ended_at),
+        time_text(point.time()),
         point.changed_streams().count(),
         count(point.streams().count() as u64, "stream"),
         count(point.added_messages, "message"),
@@ -163,7 +164,7 @@ fn points_table(listing: &Listing) -> Table {
             .filter(|(applies, _)| *applies)
             .map(|(_, mark)| *mark);
         points.add_row([
-            time_text(point.ended_at),
+            time_text(point.time()),
             point.number.to_string(),
             point.streams().count().to_string(),
             match selected.map(|(_, messages)| messages.get(&point.number)) {

@@ -84,6 +84,7 @@ pub(crate) fn system_backup_text(summary: &SystemSummary) -> String {
 pub(crate) fn system_point_json(point: &SystemPoint) -> Value {
     json!({
         "number": point.number,
+        "time": time_text(point.time()),
         "ended_at": time_text(point.ended_at),
         "jwts": jwts_of(&point.record),
         "missing": point.record.missing,
@@ -92,7 +93,7 @@ pub(crate) fn system_point_json(point: &SystemPoint) -> Value {
 
 pub(crate) fn system_point_text(point: &SystemPoint) -> String {
     let (time, content) = (
-        time_text(point.ended_at),
+        time_text(point.time()),
         content_text(point.points.len(), &point.record),
     );
     let lack = if point.record.missing.is_empty() {

@@ -48,22 +48,18 @@ pub(super) async fn restore_each_point(context: &RepoContext, replicas: usize, o
             .iter()
             .filter(|message| message.sequence > position.delivered.stream);
         let undelivered = later.count() as u64;
-        points.push((time, content, (position, pending, undelivered)));
+        let number = result["point"]["number"].clone();
+        points.push((number, time, content, (position, pending, undelivered)));
     }
     context.run("repo verify", 0);
-    for (time, content, consumer) in points
+    for (number, time, content, consumer) in points
         .into_iter()
         .skip(if replicas > 1 { 4 } else { 0 })
         .rev()
     {
         context.delete_stream(STREAM).await;
         let restored = context.json(&format!("restore stream ORDERS --at {time} {options}"), 0);
-        assert_eq!(
-            restored["point"]["streams"][STREAM]["at"]
-                .as_str()
-                .map(|at| &at[..19]),
-            Some(&time[..19])
-        );
+        assert_eq!(restored["point"]["number"], number);
         assert_eq!(restored["consumers"], 4);
         let found = context.content(STREAM).await;
         assert_eq!(

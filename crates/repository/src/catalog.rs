@@ -151,7 +151,7 @@ pub enum Moment {
     Latest,
     /// The point with this number.
     Point(u64),
-    /// The last point that has ended by this time.
+    /// The point that is listed with exactly this time, or else the last one that has ended by then.
     Time(OffsetDateTime),
     /// The newest point, but each stream with an open incident as it was before that.
     LastGood,

@@ -111,7 +111,7 @@ impl Repository {
             let live = version.stream.live();
             let messages = concatenate(parts.iter().zip(&archives), live, &version.part)?;
             let head = BackupFiles::open(&newest)?;
-            let written = replace_messages(&head, &messages, live, described.at, &target);
+            let written = replace_messages(&head, &messages, live, described.read_until, &target);
             let manifest = written.map_err(|mut error| {
                 if let OfflineError::Archive(ArchiveError::Io { what, .. }) = &mut error {
                     *what = format!("{what} of {}", target.display());
@@ -251,7 +251,7 @@ fn find_old_states(point: &Point, names: &NameFilter) -> Findings {
         let Some(time) = unconfirmed.last_read_at else {
             continue;
         };
-        if !names.matches(stream) || point.taken_back.contains(stream) {
+        if !names.matches(stream) || point.taken_back.contains_key(stream) {
             continue;
         }
         let (topic, reason) = match &unconfirmed.failure {

@@ -84,9 +84,9 @@ pub struct Point {
     /// The versions of its other streams, as far as their points were read.
     #[serde(skip)]
     pub(crate) inherited: Arc<Mutex<BTreeMap<(u64, String), Version>>>,
-    /// The streams that it has taken from earlier points, for which they were read.
+    /// The streams that it has taken from earlier points, for which they were read, with the times of those points.
     #[serde(skip)]
-    pub(crate) taken_back: BTreeSet<String>,
+    pub(crate) taken_back: BTreeMap<String, OffsetDateTime>,
     /// The streams that it had, and that a prune has removed from it.
     #[serde(skip)]
     pub(crate) dropped: BTreeSet<String>,
@@ -137,9 +137,12 @@ pub(crate) struct Version {
 /// A stream in a point.
 #[derive(Debug, Clone, Serialize)]
 pub struct StreamAtPoint {
-    /// The moment that a restore gives it.
+    /// It lacks nothing from before this time.
     #[serde(with = "rfc3339")]
     pub at: OffsetDateTime,
+    /// It has nothing from after this time.
+    #[serde(skip)]
+    pub read_until: OffsetDateTime,
     /// The number of its messages.
     pub messages: u64,
     /// Its last sequence.
@@ -177,7 +180,26 @@ impl Point {
         self.requests.open(identities)
     }
 
-    /// Returns the moment that a restore gives a stream.
+    /// Returns the time that users see. The point is complete up to that time, which also selects it.
+    pub fn time(&self) -> OffsetDateTime {
+        label_of(self.began_at)
+    }
+
+    /// Returns the time up to which it has everything of a stream.
+    fn complete_until(&self, stream: &str, version: &Version) -> OffsetDateTime {
+        if let Some(time) = self.taken_back.get(stream) {
+            return *time;
+        }
+        if !self.unconfirmed.contains_key(stream) {
+            return self.time();
+        }
+        // Of the last round that has read the stream, only the end is recorded. The version has the start of its own reading.
+        let ended_at = self.time_of(stream);
+        let read_at = version.stream.read_at_ns().and_then(time_from_ns);
+        read_at.map_or(ended_at, |read_at| read_at.min(ended_at))
+    }
+
+    /// Returns the time after which it has nothing of a stream.
     pub fn time_of(&self, stream: &str) -> OffsetDateTime {
         let unconfirmed = self.unconfirmed.get(stream);
         unconfirmed
@@ -236,7 +258,7 @@ impl Point {
         self.streams.insert(stream.to_owned(), *version);
         self.versions.remove(stream);
         if !earlier.unconfirmed.contains_key(stream) {
-            self.taken_back.insert(stream.to_owned());
+            self.taken_back.insert(stream.to_owned(), earlier.time());
         }
         let last_read_at = Some(earlier.time_of(stream));
         let failure = (earlier.unconfirmed.get(stream)).and_then(|one| one.failure.clone());
@@ -252,7 +274,8 @@ impl Point {
 
     pub(crate) fn describe(&self, stream: &str, version: &Version) -> StreamAtPoint {
         StreamAtPoint {
-            at: self.time_of(stream),
+            at: self.complete_until(stream, version),
+            read_until: self.time_of(stream),
             messages: version.stream.live().len(),
             last_sequence: version.stream.cursor(),
             is_incomplete: version.is_incomplete,
@@ -325,6 +348,19 @@ impl Version {
 /// Combines the marks of parts.
 pub(crate) fn marks_text(marks: impl Iterator<Item = u64>) -> String {
     format!("{:016x}", marks.fold(0, |all, mark| all ^ mark))
+}
+
+/// Returns the time of a point that began then. An exact match selects the point although it has ended later, so the time is
+/// never a whole second, which a user could mean as the moment before an accident.
+pub(crate) fn label_of(began_at: OffsetDateTime) -> OffsetDateTime {
+    let time = began_at.truncate_to_millisecond();
+    time.saturating_sub(time::Duration::milliseconds(i64::from(
+        time.millisecond() == 0,
+    )))
+}
+
+pub(crate) fn time_from_ns(time_ns: i64) -> Option<OffsetDateTime> {
+    OffsetDateTime::from_unix_timestamp_nanos(time_ns.into()).ok()
 }
 
 pub(crate) fn time_text(time: OffsetDateTime) -> String {

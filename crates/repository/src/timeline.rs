@@ -15,8 +15,8 @@ struct Place {
     numbers: Sequences,
     /// The last undamaged point that has ended by then.
     last: Option<Point>,
-    /// Whether a point has ended later.
-    has_later: bool,
+    /// The first undamaged point that has ended later.
+    next: Option<Point>,
     /// The damage of a point that may have ended in between.
     damage: Option<RepositoryError>,
 }
@@ -40,16 +40,16 @@ impl Catalog {
 
     async fn search(&self, numbers: Sequences, time: OffsetDateTime) -> Result<Place> {
         let (mut open, mut last, mut damaged) = (numbers.clone(), None::<Point>, Vec::new());
-        let mut too_late = u64::MAX;
+        let mut next = None::<Point>;
         while let Some(number) = open.select(open.len() / 2) {
             match unless_damaged(self.point(number).await)? {
                 Ok(point) if point.ended_at <= time => {
                     open.remove_range(..=number);
                     last = Some(point);
                 }
-                Ok(_) => {
+                Ok(point) => {
                     open.remove_range(number..);
-                    too_late = number;
+                    next = Some(point);
                 }
                 Err(error) if damaged.len() == MAX_DAMAGED => return Err(error),
                 Err(error) => {
@@ -58,12 +58,13 @@ impl Catalog {
                 }
             }
         }
+        let too_late = next.as_ref().map_or(u64::MAX, |point| point.number);
         let between = last.as_ref().map_or(0, |point| point.number)..too_late;
         let damage = (damaged.into_iter()).find(|(number, _)| between.contains(number));
         Ok(Place {
             numbers,
             last,
-            has_later: too_late < u64::MAX,
+            next,
             damage: damage.map(|(_, error)| error),
         })
     }
@@ -73,21 +74,27 @@ impl Catalog {
         let mut first = 0;
         for place in self.places(time).await? {
             first = place.last.map_or(first, |point| point.number);
-            if place.has_later || place.damage.is_some() {
+            if place.next.is_some() || place.damage.is_some() {
                 break;
             }
         }
         Ok(first)
     }
 
-    /// Returns the last point that has ended by a time. Fails if another one may have been that point.
+    /// Returns the point with exactly this time, or else the last one that has ended by then. Fails if another one may have been
+    /// that point.
     pub(crate) async fn last_until(&self, time: OffsetDateTime) -> Result<Point> {
         let mut places = self.places(time).await?;
+        let mut following = places.iter().filter_map(|place| place.next.as_ref());
+        if let Some(point) = following.find(|point| point.time() == time) {
+            return Ok(point.clone());
+        }
         if let Some(damage) = places.iter_mut().find_map(|place| place.damage.take()) {
             return Err(damage);
         }
         let places = places.into_iter();
-        let found = places.filter_map(|place| Some((place.last?, place.has_later, place.numbers)));
+        let found =
+            places.filter_map(|place| Some((place.last?, place.next.is_some(), place.numbers)));
         let (mut found, moment) = (found.collect::<Vec<_>>(), time_text(time));
         let Some((point, _, numbers)) = found.pop() else {
             return Err(self.no_point(&format!("point before {moment}")));

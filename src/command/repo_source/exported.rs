@@ -172,7 +172,9 @@ fn announce_last_good(export: &SystemExport) {
 /// Says how a point differs from what the user may expect of a moment. `account` is its location inside a system.
 fn announce_choice(choice: &Choice, account: Option<&str>) {
     let point = &choice.point;
-    if let Moment::Time(time) = choice.moment {
+    if let Moment::Time(time) = choice.moment
+        && time >= point.ended_at
+    {
         let (moment, age) = (
             Moment::Time(time.truncate_to_second()),
             time - point.ended_at,

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
-use crate::point::{Point, time_text};
+use crate::point::{Point, label_of, time_text};
 use lifeboat_archive::internal::compat::remarks::AccountMention;
 use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::SystemRecord;
@@ -33,6 +34,16 @@ pub struct SystemPoint {
 }
 
 impl SystemPoint {
+    /// See [`Point::time`].
+    pub fn time(&self) -> OffsetDateTime {
+        label_of(self.began_at())
+    }
+
+    fn began_at(&self) -> OffsetDateTime {
+        let began_at = OffsetDateTime::parse(&self.record.began_at, &Rfc3339);
+        began_at.map_or(self.ended_at, OffsetDateTime::truncate_to_millisecond)
+    }
+
     /// Describes the accounts that the servers no longer have.
     pub(crate) fn describe_gone(&self) -> impl Iterator<Item = String> {
         self.gone.iter().map(|(id, time)| {
@@ -196,6 +207,7 @@ impl SystemPoint {
         let is_read = !self.keeps_earlier_state(id)
             && entry.is_some_and(|account| !self.lacks_part_of(&account.name));
         if is_read {
+            point.began_at = self.began_at();
             point.ended_at = point.ended_at.max(self.ended_at);
         }
         point.number = self.number;

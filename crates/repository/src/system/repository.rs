@@ -151,7 +151,7 @@ impl SystemRepository {
                     .map(|number| self.point(number))
                     .buffered(PARALLEL);
                 while let Some(point) = points.next().await.transpose()? {
-                    if point.ended_at <= time {
+                    if point.ended_at <= time || point.time() == time {
                         return Ok(point);
                     }
                 }

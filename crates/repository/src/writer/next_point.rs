@@ -60,7 +60,7 @@ pub(super) fn next_point(
         reserved: BTreeMap::new(),
         lifeboat: lifeboat_archive::internal::release::version(),
         inherited: Arc::default(),
-        taken_back: BTreeSet::new(),
+        taken_back: BTreeMap::new(),
         dropped: BTreeSet::new(),
     };
     for (stream, record) in &changes.record.streams {

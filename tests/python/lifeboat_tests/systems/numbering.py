@@ -27,7 +27,7 @@ async def listed_point_of_a_late_account_restores_what_the_list_shows(
         plan = f"{restore} --if-exists skip --dry-run --json"
         for point in listed["points"]:
             number = point["number"]
-            for moment in (number, point["ended_at"]):
+            for moment in (number, point["time"], point["ended_at"]):
                 chosen = (await servers.expect(0, f"{plan} --at {moment}")).json["point"]
                 assert (chosen["repository"], chosen["number"]) == ("r", number), chosen
                 assert chosen["streams"]["ORDERS"]["messages"] == 10 * (number - 1)
