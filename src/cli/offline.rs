@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
+use lifeboat_repository::internal::Moment;
 
 use super::EXIT_CODES;
 
@@ -187,7 +188,7 @@ Example:
 
 {EXIT_CODES}"))]
 pub(crate) struct Salvage {
-    /// Data directories of stopped servers, directories of streams, and backups
+    /// Data directories of stopped servers, directories of streams, backups, and repositories
     #[arg(required = true, value_name = "SOURCE")]
     pub sources: Vec<PathBuf>,
     /// New directory for the backups, on another disk
@@ -205,6 +206,15 @@ pub(crate) struct Salvage {
     /// Salvage only this account, to which the backups belong
     #[arg(long, value_name = "ACCOUNT")]
     pub account: Option<String>,
+    /// Use this point of a repository, as in `restore test`: a time, a number, `latest` or `last-good`
+    #[arg(long, value_name = "TIME", value_parser = super::moment, help_heading = "Repository")]
+    pub at: Option<Moment>,
+    /// File with private keys of age, or `-` for standard input; can be repeated
+    #[arg(long, value_name = "FILE", help_heading = "Repository")]
+    pub identity: Vec<PathBuf>,
+    /// Directory for unencrypted temporary files [default: TMPDIR, or /tmp]
+    #[arg(long, value_name = "DIR", help_heading = "Repository")]
+    pub work_dir: Option<PathBuf>,
     #[command(flatten)]
     pub names: super::Names,
     #[command(flatten)]

@@ -42,7 +42,7 @@ use failure::{exit_of_backup, exit_of_request, worst_exit};
 use interrupt::{interruption, run_on_own_thread, unless};
 
 use crate::cli::{
-    Backup, Cli, Command, Config, Drill, Lab, Maintain, Names, Restore, Servers, first_steps,
+    Backup, Cli, Command, Config, Drill, Lab, Maintain, Names, Repo, Restore, Servers, first_steps,
 };
 use crate::exit::Exit;
 use crate::ui;
@@ -172,23 +172,10 @@ async fn run_servers(command: Servers) -> Outcome {
 
 /// Whether a salvage may help if the command finds damage.
 fn can_salvage(command: &Command) -> bool {
-    if let Command::Restore(restore) = command {
-        return match restore {
-            Restore::Stream(options) => options.source.repo.is_none(),
-            Restore::Account(options) => options.source.repo.is_none(),
-            Restore::System(options) => options.source.repo.is_none(),
-            Restore::Test(options) => options.source.repo.is_none(),
-            Restore::Consumer(options) => options.source.repo.is_none(),
-            Restore::Keys(options) | Restore::Objects(options) => options.source.repo.is_none(),
-        };
+    if let Command::Repo(repo) = command {
+        return matches!(**repo, Repo::Export(_));
     }
-    if let Command::Cat(options) = command {
-        return options.source.repo.is_none();
-    }
-    !matches!(
-        command,
-        Command::Salvage(_) | Command::Backup(_) | Command::Repo(_)
-    )
+    !matches!(command, Command::Salvage(_) | Command::Backup(_))
 }
 
 /// Runs something until it is interrupted. Dropping it stops its servers and removes its files.

@@ -20,7 +20,7 @@ use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_engine::internal::jetstream::Connection;
 
-pub(super) use exported::{Exported, export_options, export_system, work_directory};
+pub(super) use exported::{Exported, export_system, work_directory};
 
 /// An ordinary backup. An exported one is removed when this is dropped.
 pub(super) struct Source {

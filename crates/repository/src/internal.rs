@@ -11,6 +11,7 @@ pub use super::keys::Identities;
 pub use super::location::is_bucket;
 pub use super::point::{StreamAtPoint, Unconfirmed};
 pub use super::prune::{PruneOptions, PruneSummary};
+pub use super::remains::Remains;
 pub use super::scratch::Scratch;
 pub use super::system::{SystemExport, SystemPoint, SystemRepository, SystemRound, SystemWriter};
 pub use super::verify::{Damage, VerifyReport};

@@ -27,6 +27,7 @@ mod packed_part;
 mod part;
 mod point;
 mod prune;
+mod remains;
 mod repository;
 mod requests;
 mod scratch;

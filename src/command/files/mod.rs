@@ -6,5 +6,6 @@ pub(super) mod extract;
 mod findings;
 pub(super) mod info;
 pub(super) mod salvage;
+mod salvaged_points;
 mod verification;
 pub(super) mod verify;

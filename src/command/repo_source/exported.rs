@@ -104,7 +104,7 @@ impl Exported {
     }
 }
 
-pub(in crate::command) fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
+fn export_options(from: &FromRepo) -> Result<ExportOptions, Failure> {
     let mut options = ExportOptions::default();
     options.work_directory = work_directory(from.work_dir.as_deref());
     options.identities = read_identities(&from.identity)?;

@@ -14,7 +14,7 @@ pub use super::digest::{DigestWriter, content_digest, message_digest, sha256};
 pub use super::error::Result;
 pub use super::extract::{ExtractOptions, extract};
 pub use super::info::{BackupInfo, inspect};
-pub use super::manifest::{BackupMethod, Manifest, mark_replaced, set_saved_config};
+pub use super::manifest::{BackupMethod, Manifest, mark_lost, mark_replaced, set_saved_config};
 pub use super::messages::{MessageFilter, ReadSummary, read_messages};
 pub use super::notes::read_notes;
 pub use super::of_drill::{find_backup_of_drill, mark_directory_of_drill};

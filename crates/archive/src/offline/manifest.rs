@@ -11,7 +11,7 @@ use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::{Staging, replace_json};
 use crate::model::{ConsumerPosition, Origin, is_zero};
-use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
+use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, Sequences, compat, files};
 
 /// The manifest version that we write. Version 2 added the notes, 3 the account, 4 `drill`, and 5 the creation times of consumers.
 const VERSION: u32 = 5;
@@ -222,6 +222,25 @@ pub fn set_saved_config(directory: &Path, config: &Map<String, Value>) -> Result
 /// Fails if the manifest can't be read or written.
 pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
     update_manifest(directory, |manifest| manifest.replaced = replaced)
+}
+
+/// Records that a backup lacks these messages, so that a salvage does not take them for deleted. The consumers are those of
+/// the `head`, which can be the result of a salvage too.
+pub fn mark_lost(directory: &Path, lost: &Sequences, head: Option<&Manifest>) -> Result<()> {
+    let mut record = head
+        .and_then(|head| head.salvage.clone())
+        .unwrap_or_default();
+    record.account = None;
+    record.lost_sequences.clear();
+    let mut sequences = lost.iter().peekable();
+    while let Some(first) = sequences.next() {
+        let mut last = first;
+        while let Some(next) = sequences.next_if(|next| next - 1 == last) {
+            last = next;
+        }
+        record.lost_sequences.push((first, Some(last)));
+    }
+    update_manifest(directory, |manifest| manifest.salvage = Some(record))
 }
 
 fn update_manifest(directory: &Path, update: impl FnOnce(&mut Manifest)) -> Result<()> {

@@ -155,10 +155,7 @@ impl<'a> Search<'a> {
             return self.add_store(path, account, name);
         }
         if files::is_repository(path) {
-            self.skip(
-                path,
-                "it is a repository; pass a backup that `lifeboat repo export` has written",
-            );
+            self.skip(path, "it is a repository; pass it as a source");
             return Ok(());
         }
         self.search_entries(
