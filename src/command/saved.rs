@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::internal::{
-    Hold, Identities, Incident, Moment, Repository, RepositoryError, StreamAtPoint,
+    Hold, Identities, Incident, Moment, Repository, RepositoryError, StreamAtPoint, is_bucket,
 };
 
 use super::Failure;
@@ -32,7 +32,11 @@ pub(super) struct Sources {
 }
 
 pub(super) fn is_any_repository(path: &Path) -> bool {
-    is_repository(path) || is_system_repository(path)
+    let location = path.to_string_lossy();
+    is_bucket(&location)
+        || location.starts_with("file://")
+        || is_repository(path)
+        || is_system_repository(path)
 }
 
 fn read_confirmations(directories: &[PathBuf]) -> Result<Vec<Confirmation>, OfflineError> {
