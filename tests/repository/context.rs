@@ -1,5 +1,6 @@
 //! A cluster with a repository, and the program that uses both.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -56,17 +57,22 @@ impl RepoContext {
         Self::new(TestContext::start(nodes).await)
     }
 
-    /// Returns a command with the repository, and with the cluster if it needs one.
-    pub(super) fn command(&self, line: &str) -> Command {
-        let mut command = self.lifeboat.command(&shlex::split(line).unwrap());
+    /// Returns a command that has only the credentials of the test's store.
+    pub(super) fn bare_command(&self, arguments: &[impl AsRef<OsStr>]) -> Command {
+        let mut command = self.lifeboat.command(arguments);
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("AWS_") {
                 command.env_remove(name);
             }
         }
+        command.envs(self.environment.clone());
         command
-            .args(["--repo", &self.location])
-            .envs(self.environment.clone());
+    }
+
+    /// Returns a command with the repository, and with the cluster if it needs one.
+    pub(super) fn command(&self, line: &str) -> Command {
+        let mut command = self.bare_command(&shlex::split(line).unwrap());
+        command.args(["--repo", &self.location]);
         let offline = ["repo", "restore test", "cat"];
         if !offline.iter().any(|name| line.starts_with(name)) {
             command.args(self.connect_arguments());

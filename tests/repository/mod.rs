@@ -15,6 +15,7 @@ mod outages;
 mod partitions;
 mod points;
 mod recipients;
+mod resets;
 mod salvage;
 
 cases! {

@@ -4,10 +4,14 @@
 //! unless the round has already taken over 20 seconds.
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
+use lifeboat_wait::pause_for;
 use object_store::ObjectStore;
+use object_store::client::{HttpError, HttpErrorKind};
 use parking_lot::Mutex;
 
 use crate::error::{RepositoryError, Result};
@@ -72,4 +76,35 @@ impl Clients {
             other => other,
         }
     }
+}
+
+/// Repeats a request after a reset or a timeout. The client does that only for idempotent requests, and counts neither a
+/// conditional write nor a bulk deletion as such.
+pub(crate) async fn repeat_interrupted<T, F: Future<Output = object_store::Result<T>>>(
+    is_patient: bool,
+    request: impl Fn() -> F,
+) -> object_store::Result<T> {
+    let retries = Tuning::retries(is_patient);
+    let deadline = Instant::now() + retries.retry_timeout;
+    let mut pause = retries.backoff.init_backoff;
+    for _ in 0..retries.max_retries {
+        match request().await {
+            Err(error) if is_interrupted(&error) && Instant::now() < deadline => {}
+            result => return result,
+        }
+        pause_for(pause).await;
+        pause = retries.backoff.max_backoff.min(pause * 2);
+    }
+    request().await
+}
+
+fn is_interrupted(error: &object_store::Error) -> bool {
+    std::iter::successors(error.source(), |&cause| cause.source())
+        .filter_map(|cause| cause.downcast_ref::<HttpError>())
+        .any(|cause| {
+            matches!(
+                cause.kind(),
+                HttpErrorKind::Timeout | HttpErrorKind::Interrupted
+            )
+        })
 }

@@ -30,6 +30,25 @@ pub(crate) struct Tuning {
     pub(crate) has_checksums: bool,
 }
 
+impl Tuning {
+    pub(crate) fn retries(is_patient: bool) -> RetryConfig {
+        let (max_retries, retry_timeout) = if is_patient {
+            PATIENT_RETRIES
+        } else {
+            QUICK_RETRIES
+        };
+        let backoff = BackoffConfig {
+            max_backoff: MAX_BACKOFF,
+            ..BackoffConfig::default()
+        };
+        RetryConfig {
+            backoff,
+            max_retries,
+            retry_timeout,
+        }
+    }
+}
+
 /// Whether a location is meant as a bucket, and not as a directory.
 pub fn is_bucket(location: &str) -> bool {
     ["s3:/", "gs:/", "az:/"]
@@ -91,20 +110,7 @@ fn open_bucket(
     // The HTTP client uses the provider of the process. One that the program has chosen stays.
     #[expect(deprecated, reason = "the other provider takes minutes to build")]
     let _earlier = rustls::crypto::ring::default_provider().install_default();
-    let (max_retries, retry_timeout) = if tuning.is_patient {
-        PATIENT_RETRIES
-    } else {
-        QUICK_RETRIES
-    };
-    let backoff = BackoffConfig {
-        max_backoff: MAX_BACKOFF,
-        ..BackoffConfig::default()
-    };
-    let retry = RetryConfig {
-        backoff,
-        max_retries,
-        retry_timeout,
-    };
+    let retry = Tuning::retries(tuning.is_patient);
     Some(match scheme {
         "s3" => configure_s3(bucket, tuning)
             .and_then(|builder| boxed(builder.with_retry(retry).build())),

@@ -15,7 +15,7 @@ use object_store::{Error, MultipartUpload, ObjectMeta, ObjectStore, ObjectStoreE
 use tokio::io::AsyncReadExt as _;
 use tracing::debug;
 
-use crate::clients::Clients;
+use crate::clients::{Clients, repeat_interrupted};
 use crate::error::{RepositoryError, Result, credentials_advice, describe};
 
 /// The bytes of a request that reads. Several are in memory at once.
@@ -109,7 +109,7 @@ impl Store {
         response.bytes().await.map(Some).map_err(failed)
     }
 
-    /// Creates an object. Returns `false` if it exists, or if another request for it is in progress.
+    /// Creates an object. Returns `false` if it exists, also from an earlier attempt of this request, or if another request for it is in progress.
     pub(crate) async fn create(&self, name: &str, content: Bytes) -> Result<bool> {
         if content.len() as u64 > MAX_DOCUMENT_BYTES {
             let reason =
@@ -118,8 +118,9 @@ impl Store {
         }
         let create = || async {
             let (failed, key) = (self.begin("creating", name), Key::from(name));
-            let (objects, mode) = (self.objects()?, PutMode::Create.into());
-            match objects.put_opts(&key, content.clone().into(), mode).await {
+            let objects = self.objects()?;
+            let put = || objects.put_opts(&key, content.clone().into(), PutMode::Create.into());
+            match repeat_interrupted(self.is_patient, put).await {
                 Ok(_) => Ok(true),
                 Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
                 Err(error) => Err(failed(error)),
@@ -277,15 +278,19 @@ impl Store {
         let Some(failed) = names.first().map(|first| self.begin("deleting", first)) else {
             return Ok(());
         };
-        let keys = stream::iter(names).map(|name| Ok(Key::from(name)));
-        let deleted = self
-            .objects()?
-            .delete_stream(keys.boxed())
-            .map(|deleted| match deleted {
+        let objects = self.objects()?;
+        let keys: Vec<_> = names.into_iter().map(Key::from).collect();
+        let delete = || {
+            let keys = stream::iter(keys.clone()).map(Ok).boxed();
+            let deleted = objects.delete_stream(keys).map(|deleted| match deleted {
                 Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
-                Err(error) => Err(failed(error)),
+                Err(error) => Err(error),
             });
-        deleted.try_collect().await
+            deleted.try_collect()
+        };
+        repeat_interrupted(self.is_patient, delete)
+            .await
+            .map_err(failed)
     }
 }
 
