@@ -12,6 +12,7 @@ use super::interrupt::{interruption, supervise, unless};
 use super::other_account::refuse_other_account;
 use super::output::start_output;
 use super::repo_source::{Source, work_directory};
+use super::restore::replaced_streams::ReplacedStreams;
 use super::tally::{Repairs, exit_of_tally};
 use super::{Outcome, connect, selection, worst_exit};
 use crate::cli::{Allow, Connect, DrillBackupArgs, FromRepo, Output, Republish};
@@ -66,6 +67,11 @@ impl Repair<'_> {
         };
         let (connection, source, mut findings) = unless(stop.clone(), opening).await?;
         options.keep_old = source.keep_old(options.keep_old.as_deref());
+        let replaced = ReplacedStreams::for_repositories(
+            self.from.repo.as_slice(),
+            options.keep_old.as_deref(),
+        );
+        let replaced = unless(stop.clone(), replaced).await?;
 
         let repairs = Repairs::begin(&source);
         let progress = TransferProgress::new(self.can_draw);
@@ -84,7 +90,8 @@ impl Repair<'_> {
             from: self.from,
             directory: &source.path,
         };
-        let summary = summary.inspect_err(|error| alternative.report_if_refused(error))?;
+        let mut summary = summary.inspect_err(|error| alternative.report_if_refused(error))?;
+        replaced.protect(summary.replaced_backup.iter_mut().collect())?;
 
         let mut rows = Vec::new();
         if self.ends_with_tally {

@@ -58,7 +58,7 @@ pub(crate) async fn download_chain(
     sent.and(unpacked)
 }
 
-enum Target<'a> {
+pub(crate) enum Target<'a> {
     /// The directory for all files.
     Backup(&'a Path),
     /// The file for only the archive.
@@ -92,7 +92,7 @@ fn unpack_part(
 }
 
 /// Writes only regular files at the target, whatever the tar has. Returns the path of the archive.
-fn unpack(input: &mut dyn Read, target: &Target<'_>) -> io::Result<Option<PathBuf>> {
+pub(crate) fn unpack(input: &mut dyn Read, target: &Target<'_>) -> io::Result<Option<PathBuf>> {
     let mut archive = None;
     for entry in tar::Archive::new(input).entries()? {
         let mut entry = entry?;

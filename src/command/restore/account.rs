@@ -69,7 +69,11 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
     }
     (plan.check(account.all_or_nothing)).map_err(|error| refuse(&plan, error, &options.output))?;
 
-    let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
+    let replaced = ReplacedStreams::for_repositories(
+        options.source.repo.as_slice(),
+        account.stream.keep_old.as_deref(),
+    )
+    .await?;
     let bars = AccountBars::new(can_draw);
     let (repairs, backups) = (Repairs::begin(&source), plan.backups());
     let restore = restore_account(&connection, plan, &account, &bars, stop.clone());
@@ -82,9 +86,7 @@ pub(crate) async fn run(options: RestoreAccount) -> Outcome {
         let counter = repairs.in_account(&connection);
         rows = unless(stop, counter.count_account(&summary, &backups).map(Ok)).await?;
     }
-    replaced
-        .protect(summary.replaced_backups_mut().collect())
-        .await?;
+    replaced.protect(summary.replaced_backups_mut().collect())?;
     let findings = summary.all_findings();
     let exit = Conclusion::new(&findings, &account.stream.allowances)
         .folded()

@@ -51,8 +51,11 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
     match &plan.reload {
         _ if arguments.dry_run => {}
         Some(reload) => {
-            let replaced =
-                ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
+            let replaced = ReplacedStreams::for_repositories(
+                arguments.source.repo.as_slice(),
+                Some(&keep_old),
+            )
+            .await?;
             let progress = TransferProgress::new(can_draw);
             let restore = reload.execute(
                 &connection,
@@ -64,7 +67,7 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
             let summary = supervise_restore(&connection, IfExists::Replace, restore).await;
             progress.clear();
             let lacks = summary?.findings.into_iter();
-            replaced.protect(vec![&mut keep_old]).await?;
+            replaced.protect(vec![&mut keep_old])?;
             plan.findings
                 .extend(lacks.filter(|finding| finding.kind() != Kind::Information));
             plan.findings.add(

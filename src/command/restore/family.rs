@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::BoxFuture;
 
+use super::replaced_streams::ReplacedStreams;
 use crate::report::recovery_plan::describe_family;
 use crate::ui;
 use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
@@ -21,15 +22,10 @@ pub(super) struct FamilyRestore {
     findings: Findings,
 }
 
-/// The result for the stream, with what has happened to its copies.
-pub(super) struct FamilySummary {
-    pub(super) restore: RestoreSummary,
-    pub(super) saved_copies: Vec<PathBuf>,
-}
-
 struct Reporter<'a> {
     family: &'a FamilyRestore,
     progress: &'a dyn Progress,
+    replaced: &'a ReplacedStreams,
 }
 
 impl FamilyRestore {
@@ -93,11 +89,13 @@ impl FamilyRestore {
     pub(super) async fn execute(
         &self,
         progress: &dyn Progress,
+        replaced: &ReplacedStreams,
         stop: BoxFuture<'_, ()>,
-    ) -> Result<FamilySummary, BackupError> {
+    ) -> Result<RestoreSummary, BackupError> {
         let reporter = Reporter {
             family: self,
             progress,
+            replaced,
         };
         let executed = self.plan.execute(&reporter, stop).await;
         let mut results = executed.inspect_err(|_| self.warn_of_detached_sources())?;
@@ -106,13 +104,12 @@ impl FamilyRestore {
             .unwrap_or(Err(BackupError::Interrupted));
         let mut restore = own.inspect_err(|_| self.warn_of_detached_sources())?;
 
-        let (mut findings, mut saved_copies) = (self.findings.clone(), Vec::new());
+        let mut findings = self.findings.clone();
         for (copy, result) in results {
             match result {
                 Ok(summary) => {
                     let lacks = summary.findings.about_stream(&copy).into_iter();
                     findings.extend(lacks.filter(|finding| finding.kind() != Kind::Information));
-                    saved_copies.extend(summary.replaced_backup);
                 }
                 Err(error) => findings.add(
                     topics::BROKEN_COPY,
@@ -121,10 +118,7 @@ impl FamilyRestore {
             }
         }
         restore.findings.extend(findings);
-        Ok(FamilySummary {
-            restore,
-            saved_copies,
-        })
+        Ok(restore)
     }
 
     fn warn_of_detached_sources(&self) {
@@ -161,7 +155,9 @@ impl RecoveryProgress for Reporter<'_> {
         if label == self.family.stream {
             self.family.saved_directory.clone()
         } else {
-            path_next_to(&self.family.saved_directory, label)
+            let directory = path_next_to(&self.family.saved_directory, label);
+            self.replaced.watch(&directory);
+            directory
         }
     }
 

@@ -84,8 +84,11 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         return print_plan(&plan, source, &restore_options.allowances, &options.output);
     }
     plan.check()?;
-    let replaced = ReplacedStreams::for_repositories(options.source.repo.as_slice()).await?;
-    let mut saved_copies = Vec::new();
+    let replaced = ReplacedStreams::for_repositories(
+        options.source.repo.as_slice(),
+        restore_options.keep_old.as_deref(),
+    )
+    .await?;
     let restore = async {
         let Some(family) = &family else {
             return restore_as_planned(
@@ -98,9 +101,9 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
             )
             .await;
         };
-        let summary = family.execute(&progress, stop.clone().boxed()).await?;
-        saved_copies = summary.saved_copies;
-        Ok(summary.restore)
+        family
+            .execute(&progress, &replaced, stop.clone().boxed())
+            .await
     };
     let summary = supervise_restore(connection, restore_options.if_exists, restore).await;
     progress.clear();
@@ -118,12 +121,7 @@ pub(crate) async fn run(options: RestoreStream) -> Outcome {
         let counting = count(counter, &summary, &backup, family.as_ref());
         rows.push(unless(stop, counting.map(Ok)).await?);
     }
-    let directories = summary
-        .replaced_backup
-        .iter_mut()
-        .chain(&mut saved_copies)
-        .collect();
-    replaced.protect(directories).await?;
+    replaced.protect(summary.replaced_backup.iter_mut().collect())?;
     let allowances = &restore_options.allowances;
     print_summary(&summary, &rows, source, allowances, &options.output)
 }

@@ -57,7 +57,11 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         Conclusion::new(&findings_of_backup(&record, &source), allowances).report();
         return Ok(source.exit(expected));
     }
-    let replaced = ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
+    let replaced = ReplacedStreams::for_repositories(
+        arguments.source.repo.as_slice(),
+        options.stream.keep_old.as_deref(),
+    )
+    .await?;
     let bars = AccountBars::new(can_draw);
     let repair = SystemRepair::begin(&source, &plan, &record);
     let summary = supervise_restore(
@@ -76,7 +80,7 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     }
     let accounts = summary.accounts.values_mut();
     let directories = accounts.flat_map(AccountRestoreSummary::replaced_backups_mut);
-    replaced.protect(directories.collect()).await?;
+    replaced.protect(directories.collect())?;
     let mut findings = findings_of_backup(&record, &source);
     for (name, account) in &summary.accounts {
         findings.extend(account.all_findings().in_account(name));

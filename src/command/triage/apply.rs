@@ -8,12 +8,12 @@ use super::examine::{Knowledge, connect, examine};
 use super::journal_file::{FILE, JournalFile};
 use super::operator::{Operator, Reply, stopped};
 use super::saved_backups::find_saved_logins;
+use super::saved_streams;
 use super::server_steps::{Progress, ServerRepairs};
 use super::stream_repairs::StreamRepairs;
 use crate::cli::Triage as Arguments;
 use crate::command::accept::{Recorder, record};
 use crate::command::conclusion::Conclusion;
-use crate::command::restore::replaced_streams::ReplacedStreams;
 use crate::command::saved::Sources;
 use crate::command::target::{SystemTarget, Target};
 use crate::command::{Failure, Outcome};
@@ -72,6 +72,11 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
         report,
         ..
     } = &recovery;
+    if let Err(failure) = saved_streams::encrypt(arguments, &file.journal.saved_streams).await {
+        ui::status(&format!(
+            "warning: replaced streams may stay unencrypted: {failure}"
+        ));
+    }
     if arguments.json {
         let error = outcome.as_ref().err().map(Failure::to_string);
         let is_recovered = error.is_none() && !arguments.dry_run;
@@ -97,6 +102,7 @@ pub(crate) async fn run(arguments: Arguments) -> Outcome {
 
 impl Recovery {
     async fn run(&mut self) -> Outcome {
+        saved_streams::decrypt(&self.arguments, &self.file.journal.saved_streams)?;
         loop {
             let triage = Box::pin(self.examine()).await?;
             if let Some(connect) =
@@ -260,12 +266,8 @@ impl Recovery {
     async fn finish(&mut self, triage: &Triage) -> Outcome {
         if JournalFile::exists() && !self.arguments.dry_run {
             // No count needs the replaced streams any more.
-            let mut directories = std::mem::take(&mut self.file.journal.saved_streams);
-            directories.retain(|directory| directory.is_dir());
-            if !directories.is_empty() {
-                let replaced = ReplacedStreams::for_repositories(&self.arguments.repo).await?;
-                replaced.protect(directories.iter_mut().collect()).await?;
-            }
+            let directories = std::mem::take(&mut self.file.journal.saved_streams);
+            saved_streams::encrypt(&self.arguments, &directories).await?;
             let text = self
                 .report
                 .text(&self.file.journal, triage, self.file.elapsed());

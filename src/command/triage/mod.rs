@@ -8,6 +8,7 @@ mod journal_file;
 mod operator;
 mod restored_queues;
 mod saved_backups;
+mod saved_streams;
 mod server_steps;
 mod stream_repairs;
 mod tasks;

@@ -28,7 +28,9 @@ async def listed_point_of_a_late_account_restores_what_the_list_shows(
         for point in listed["points"]:
             number = point["number"]
             for moment in (number, point["time"], point["ended_at"]):
-                chosen = (await servers.expect(0, f"{plan} --at {moment}")).json["point"]
+                chosen = (await servers.expect(0, f"{plan} --at {moment}")).json[
+                    "point"
+                ]
                 assert (chosen["repository"], chosen["number"]) == ("r", number), chosen
                 assert chosen["streams"]["ORDERS"]["messages"] == 10 * (number - 1)
 
@@ -49,7 +51,11 @@ async def point_of_a_system_is_incomplete_without_a_dropped_stream(path: Path) -
             await client.publish("ORDERS", 10)
         for _ in range(2):
             await servers.expect(0, f"backup system --repo r --full {servers.logins()}")
-        await servers.expect(0, "repo prune --repo r/accounts/shop --drop-history ORDERS")
+        await servers.expect(
+            0, "repo prune --repo r/accounts/shop --drop-history ORDERS"
+        )
         await servers.expect(0, "repo list --repo r", "incomplete")
-        await servers.expect(12, "repo export old --repo r --at 1", "lacks stream ORDERS")
+        await servers.expect(
+            12, "repo export old --repo r --at 1", "lacks stream ORDERS"
+        )
         await servers.expect(0, "repo export new --repo r")

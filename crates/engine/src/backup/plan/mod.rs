@@ -3,6 +3,7 @@
 pub(super) mod account_plan;
 pub(super) mod backup_span;
 mod deliver_subjects;
+pub(super) mod encrypted_streams;
 mod existing_content;
 mod expired_messages;
 

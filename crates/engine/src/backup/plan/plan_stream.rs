@@ -117,6 +117,7 @@ pub(super) async fn begin_stream_plan(
         plan.newer.only_consumer.clone_from(&keeping.only_consumer);
         plan.newer.family.clone_from(&keeping.family);
         plan.keep_settings(target, backup, &options.overrides)?;
+        plan.refuse_encrypted_streams();
     }
     plan.unlink_if_renamed(backup, &options.overrides);
     plan.is_on_standalone = target.connection.is_standalone();

@@ -1,0 +1,40 @@
+//! Keeps the streams that a recovery has replaced encrypted while no recovery runs, if a repository is encrypted.
+
+use std::path::PathBuf;
+
+use crate::cli::Triage as Arguments;
+use crate::command::Failure;
+use crate::command::repo_place::read_identities;
+use crate::command::restore::replaced_streams::ReplacedStreams;
+use crate::command::saved::is_any_repository;
+use lifeboat_engine::internal::backup::encrypted_path;
+
+pub(super) async fn encrypt(arguments: &Arguments, directories: &[PathBuf]) -> Result<(), Failure> {
+    let mut plain = directories.to_vec();
+    plain.retain(|directory| directory.is_dir());
+    if plain.is_empty() {
+        return Ok(());
+    }
+    let among_backups = arguments
+        .backups
+        .iter()
+        .filter(|path| is_any_repository(path));
+    let mut locations = arguments.repo.clone();
+    locations.extend(among_backups.map(|path| path.display().to_string()));
+    let replaced = ReplacedStreams::for_repositories(&locations, None).await?;
+    replaced.protect(plain.iter_mut().collect())
+}
+
+/// A recovery that is continued merges and counts the streams that it has saved before.
+pub(super) fn decrypt(arguments: &Arguments, directories: &[PathBuf]) -> Result<(), Failure> {
+    let mut encrypted = directories.to_vec();
+    encrypted.retain(|directory| !directory.is_dir() && encrypted_path(directory).is_file());
+    if encrypted.is_empty() {
+        return Ok(());
+    }
+    let identities = read_identities(&arguments.identity)?;
+    for directory in encrypted {
+        identities.decrypt_backup(&directory)?;
+    }
+    Ok(())
+}
