@@ -27,6 +27,12 @@ cases! {
 }
 
 cases! {
+    unlisted:
+    #[ignore = "slow"]
+    stale_lists_of_one_round_delete_no_stream,
+}
+
+cases! {
     numbering:
     listed_point_of_a_late_account_restores_what_the_list_shows,
     point_of_a_system_is_incomplete_without_a_dropped_stream,

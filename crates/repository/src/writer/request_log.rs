@@ -115,6 +115,14 @@ impl RequestLog {
         recent.cloned().collect()
     }
 
+    /// Whether the deletion of a stream was announced since it was read.
+    pub(super) fn has_deletion(&self, stream: &str, read: &Baseline) -> bool {
+        let requests = self.since(stream, read);
+        requests
+            .iter()
+            .any(|request| request.operation == Operation::DeleteStream)
+    }
+
     /// Continues after a point. `listed` and `blamed` have the times of the requests that it and its incidents store.
     pub(super) fn advance(
         &mut self,

@@ -25,7 +25,8 @@ use crate::scratch::Scratch;
 use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_engine::internal::backup::{
-    AccountJob, AccountOptions, AccountProgress, Baseline, Changes, back_up_changes_together,
+    AccountJob, AccountOptions, AccountProgress, Baseline, Changes, PLACEMENT_PROBE_PREFIX,
+    back_up_changes_together,
 };
 use lifeboat_engine::internal::jetstream::Connection;
 
@@ -258,6 +259,13 @@ impl Writer {
         self.events
             .add_all(topics::POINT_NOTE, self.listener.take_note().await);
         let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        let is_known = |stream: &str, earlier: &Baseline| {
+            stream.starts_with(PLACEMENT_PROBE_PREFIX)
+                || self.listener.log().has_deletion(stream, earlier)
+        };
+        changes
+            .confirm_deletions(connection, &state.baselines, &is_known)
+            .await;
         Blame::new(&self.listener, state).add_purges(&mut changes);
         adjust(&mut changes, repository, self.allowed_deletions.as_ref());
         state.add_damage_to_failures(&mut changes);

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
@@ -36,10 +35,6 @@ use lifeboat_archive::internal::offline::{
 
 /// The number of streams whose leaders are asked about removed messages at the same time.
 const MAX_CONCURRENT: usize = 128;
-/// How long a meta leader without a quorum can respond as the leader.
-const DEPOSED_WITHIN: Duration = Duration::from_secs(30);
-const UNLISTED_STREAM: &str =
-    "it is not listed, but it is new, and the server can be cut off from its cluster";
 const STALE_STREAM: &str =
     "a server without a meta leader has an older stream of this name than the saved one";
 
@@ -213,21 +208,7 @@ impl<'a> Start<'a> {
             }
             !is_stale
         });
-        if selection.has_lost_nodes() {
-            keep_young_streams(&mut record, baselines);
-        }
         Ok(Changes { record, streams })
-    }
-}
-
-/// A meta leader that is cut off still lists the streams for some seconds, without those that its successor has created.
-fn keep_young_streams(record: &mut AccountRecord, baselines: &BTreeMap<String, Baseline>) {
-    for (name, baseline) in baselines {
-        let is_absent = matches!(record.streams.get(name), None | Some(StreamRecord::Deleted));
-        if is_absent && baseline.is_younger_than(DEPOSED_WITHIN) {
-            let reason = String::from(UNLISTED_STREAM);
-            (record.streams).insert(name.clone(), StreamRecord::Failed { reason });
-        }
     }
 }
 

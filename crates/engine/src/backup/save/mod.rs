@@ -6,6 +6,7 @@ pub(super) mod backup_changes;
 pub(super) mod backup_stream;
 pub(super) mod changes;
 mod commit;
+mod deletions;
 mod message_export;
 mod preflight;
 mod receive;

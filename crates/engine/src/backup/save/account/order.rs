@@ -102,11 +102,6 @@ impl StreamSelection {
         consumers
     }
 
-    /// Whether the server has lost contact with a replica of any stream of the account.
-    pub(crate) fn has_lost_nodes(&self) -> bool {
-        !self.silent.is_empty() || self.infos.values().any(|one| one.just_lost_followers() > 0)
-    }
-
     /// Whether the server that has listed the streams may be cut off. A meta leader still responds for up to 20 seconds then, and
     /// does not know the streams that its successor has created.
     pub(crate) fn may_be_cut_off(&self) -> bool {
