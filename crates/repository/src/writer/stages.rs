@@ -241,6 +241,34 @@ impl Writer {
         )
     }
 
+    /// Decides which of the changes are losses.
+    async fn review(
+        &mut self,
+        connection: &Connection,
+        repository: &Repository,
+        changes: &mut Changes,
+    ) -> Result<()> {
+        let state = State::get(&mut self.state, repository, &mut self.events).await?;
+        let is_known = |stream: &str, earlier: &Baseline| {
+            stream.starts_with(PLACEMENT_PROBE_PREFIX)
+                || self.listener.log().has_deletion(stream, earlier)
+        };
+        changes
+            .confirm_deletions(connection, &state.baselines, &is_known)
+            .await;
+        Blame::new(&self.listener, state).add_purges(changes);
+        adjust(changes, repository, self.allowed_deletions.as_ref());
+        state.add_damage_to_failures(changes);
+        if changes
+            .streams
+            .values()
+            .any(|change| change.loss.is_incident())
+        {
+            state.read_acceptances(&repository.store).await?;
+        }
+        Ok(())
+    }
+
     /// Stores the changes of a round.
     pub(crate) async fn end(
         &mut self,
@@ -258,24 +286,8 @@ impl Writer {
         let repository = &self.repository.with_patience(is_forced);
         self.events
             .add_all(topics::POINT_NOTE, self.listener.take_note().await);
+        self.review(connection, repository, &mut changes).await?;
         let state = State::get(&mut self.state, repository, &mut self.events).await?;
-        let is_known = |stream: &str, earlier: &Baseline| {
-            stream.starts_with(PLACEMENT_PROBE_PREFIX)
-                || self.listener.log().has_deletion(stream, earlier)
-        };
-        changes
-            .confirm_deletions(connection, &state.baselines, &is_known)
-            .await;
-        Blame::new(&self.listener, state).add_purges(&mut changes);
-        adjust(&mut changes, repository, self.allowed_deletions.as_ref());
-        state.add_damage_to_failures(&mut changes);
-        if changes
-            .streams
-            .values()
-            .any(|change| change.loss.is_incident())
-        {
-            state.read_acceptances(&repository.store).await?;
-        }
         let mut point = next_point(state, &changes, &ownership, began_at, now(true));
         let search = RecoverySearch {
             connection,
