@@ -10,7 +10,7 @@ use crate::keys::{Identities, Recipients};
 use crate::packed_part::write_part;
 use crate::repository::{Repository, SYSTEM};
 use lifeboat_archive::internal::offline::Staging;
-use lifeboat_engine::internal::backup::encrypted_path;
+use lifeboat_engine::internal::backup::encrypted_paths;
 
 impl Recipients {
     /// Reads the current recipients of the repository of an account or a system. Returns `None` if it is not encrypted.
@@ -32,7 +32,9 @@ impl Recipients {
     /// # Errors
     /// If the file can't be written, in which case the directory stays, or if the directory can't be removed.
     pub fn encrypt_backup(&self, directory: &Path) -> Result<PathBuf> {
-        let path = unused_path(directory);
+        let path = encrypted_paths(directory)
+            .find(|path| !path.exists())
+            .unwrap_or_default();
         // A killed process leaves no partial file under that name.
         let parent = directory
             .parent()
@@ -58,9 +60,8 @@ impl Identities {
     ///
     /// # Errors
     /// If no key opens the file, or the directory can't be written. The file stays then.
-    pub fn decrypt_backup(&self, directory: &Path) -> Result<()> {
-        let path = encrypted_path(directory);
-        let file = File::open(&path).map_err(RepositoryError::io("opening", &path))?;
+    pub fn decrypt_backup(&self, path: &Path, directory: &Path) -> Result<()> {
+        let file = File::open(path).map_err(RepositoryError::io("opening", path))?;
         let mut plain = self.decrypt(BufReader::new(file)).map_err(|error| {
             RepositoryError::InvalidInput(format!(
                 "{} can't be decrypted: {error}; pass the private key with --identity",
@@ -70,21 +71,10 @@ impl Identities {
         let staging = Staging::create(directory)?;
         unpack(&mut plain, &Target::Backup(staging.path()))
             .and_then(|_| sync_files(staging.path()))
-            .map_err(RepositoryError::io("unpacking", &path))?;
+            .map_err(RepositoryError::io("unpacking", path))?;
         staging.commit(None)?;
-        fs::remove_file(&path).map_err(RepositoryError::io("removing", &path))
+        fs::remove_file(path).map_err(RepositoryError::io("removing", path))
     }
-}
-
-/// Two restores with the same `--keep-old` save their streams in the same directory.
-fn unused_path(directory: &Path) -> PathBuf {
-    let mut path = encrypted_path(directory);
-    let mut number = 1;
-    while path.exists() {
-        number += 1;
-        path = encrypted_path(&directory.with_added_extension(number.to_string()));
-    }
-    path
 }
 
 fn sync_files(directory: &Path) -> io::Result<()> {

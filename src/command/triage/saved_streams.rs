@@ -7,7 +7,7 @@ use crate::command::Failure;
 use crate::command::repo_place::read_identities;
 use crate::command::restore::replaced_streams::ReplacedStreams;
 use crate::command::saved::is_any_repository;
-use lifeboat_engine::internal::backup::encrypted_path;
+use lifeboat_engine::internal::backup::find_encrypted;
 
 pub(super) async fn encrypt(arguments: &Arguments, directories: &[PathBuf]) -> Result<(), Failure> {
     let mut plain = directories.to_vec();
@@ -27,14 +27,17 @@ pub(super) async fn encrypt(arguments: &Arguments, directories: &[PathBuf]) -> R
 
 /// A recovery that is continued merges and counts the streams that it has saved before.
 pub(super) fn decrypt(arguments: &Arguments, directories: &[PathBuf]) -> Result<(), Failure> {
-    let mut encrypted = directories.to_vec();
-    encrypted.retain(|directory| !directory.is_dir() && encrypted_path(directory).is_file());
-    if encrypted.is_empty() {
+    if directories
+        .iter()
+        .all(|directory| find_encrypted(directory).is_none())
+    {
         return Ok(());
     }
     let identities = read_identities(&arguments.identity)?;
-    for directory in encrypted {
-        identities.decrypt_backup(&directory)?;
+    for directory in directories {
+        if let Some(file) = find_encrypted(directory) {
+            identities.decrypt_backup(&file, directory)?;
+        }
     }
     Ok(())
 }

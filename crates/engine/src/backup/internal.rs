@@ -8,7 +8,7 @@ pub use super::options::{AccountRestoreOptions, IfExists, KeepNewer};
 pub use super::overrides::{Overrides, parse_setting};
 pub use super::plan::account_plan::AccountPlan;
 pub use super::plan::backup_span::BackupSpan;
-pub use super::plan::encrypted_streams::{decryption_command, encrypted_path};
+pub use super::plan::encrypted_streams::{decryption_command, encrypted_paths, find_encrypted};
 pub use super::plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use super::plan::missing_permissions::MissingPermissions;
 pub use super::plan::other_account::compare_accounts;

@@ -6,9 +6,18 @@ use super::restore_plan::RestorePlan;
 use crate::jetstream::quote;
 use lifeboat_archive::internal::model::finding::topics;
 
-/// Returns the file that replaces the directory of a saved stream when that is encrypted.
-pub fn encrypted_path(directory: &Path) -> PathBuf {
-    directory.with_added_extension("tar.age")
+/// Returns the names for the encrypted files of a directory. Restores with the same `--keep-old` take them in this order.
+pub fn encrypted_paths(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let numbered = (2_u32..).map(|number| format!("{number}.tar.age"));
+    std::iter::once(String::from("tar.age"))
+        .chain(numbered)
+        .map(|extension| directory.with_added_extension(extension))
+}
+
+/// Returns the file that has replaced the directory of a saved stream, unless that directory exists.
+pub fn find_encrypted(directory: &Path) -> Option<PathBuf> {
+    let files = encrypted_paths(directory).take_while(|file| file.is_file());
+    files.last().filter(|_| !directory.is_dir())
 }
 
 /// Returns the shell command that turns an encrypted file into a backup directory.
@@ -21,8 +30,7 @@ impl RestorePlan {
     /// A merge skips a directory that does not exist, and would lose the newer messages in its encrypted file.
     pub(super) fn refuse_encrypted_streams(&mut self) {
         for directory in &self.newer.saved_streams {
-            let file = encrypted_path(directory);
-            if file.is_file() && !directory.is_dir() {
+            if let Some(file) = find_encrypted(directory) {
                 let text = format!(
                     "a failed replacement has saved its newer messages in an encrypted file; first run `{}`",
                     decryption_command(&file, directory)
