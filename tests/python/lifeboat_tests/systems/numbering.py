@@ -11,6 +11,7 @@ async def listed_point_of_a_late_account_restores_what_the_list_shows(
     path: Path,
 ) -> None:
     async with Servers(path, accounts=("billing", "shop")) as servers:
+        await servers.start()
         await (await servers.login("billing")).create("BILLS")
         shop = await servers.login("shop")
         await shop.create("ORDERS")
@@ -45,6 +46,7 @@ async def listed_point_of_a_late_account_restores_what_the_list_shows(
 
 async def point_of_a_system_is_incomplete_without_a_dropped_stream(path: Path) -> None:
     async with Servers(path, accounts=("billing", "shop")) as servers:
+        await servers.start()
         for account in ("billing", "shop"):
             client = await servers.login(account)
             await client.create("ORDERS")
