@@ -207,14 +207,17 @@ impl Point {
             .unwrap_or(self.ended_at)
     }
 
-    /// Removes a stream whose parts a prune has deleted. The point is incomplete then.
+    /// Removes a stream whose parts a prune has deleted.
     pub(crate) fn drop_stream(&mut self, stream: &str) {
         self.streams.remove(stream);
         self.versions.remove(stream);
-        self.unconfirmed.remove(stream);
         self.dropped.insert(stream.to_owned());
-        self.missing
-            .push(format!("stream {stream} is missing: {DROPPED}"));
+        // A point does not lack a stream that its backup has not selected, although a restore names that stream.
+        let unconfirmed = self.unconfirmed.remove(stream);
+        if unconfirmed.is_none_or(|unconfirmed| unconfirmed.failure.is_some()) {
+            self.missing
+                .push(format!("stream {stream} is missing: {DROPPED}"));
+        }
     }
 
     /// Removes what it has added, for a list that shows it a second time.
