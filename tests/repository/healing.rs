@@ -85,7 +85,7 @@ async fn an_audit_counts_no_point_whose_damage_the_backup_could_not_repair() {
     let mut config = context.connection.stream_info("S").await.unwrap().config;
     config["metadata"] = json!({ "lifeboat-restoring": "_INBOX.ended" });
     context.api("STREAM.UPDATE.S", &config).await.unwrap();
-    let point = context.add_point_after_loss()["point"].take();
+    let point = context.json("backup account", 12)["point"].take();
     assert!(point["missing"].to_string().contains("SHA-256"), "{point}");
     config["metadata"] = json!({});
     context.api("STREAM.UPDATE.S", &config).await.unwrap();
