@@ -76,11 +76,11 @@ async fn a_destroyed_part_costs_only_its_messages(#[case] index: u8, #[case] des
 async fn a_damaged_part_gives_its_intact_messages_and_a_backup_the_others() {
     let context = RepoContext::start(1).await;
     context.create_stream("S", 1, &json!({})).await;
-    // Such messages stay as they are in the compressed archive.
+    // The damage costs one frame of the archive, which has up to 1 MiB.
     let payloads: Vec<String> = (0..30)
         .map(|_| {
             std::iter::repeat_with(fastrand::alphanumeric)
-                .take(10_000)
+                .take(100_000)
                 .collect()
         })
         .collect();
