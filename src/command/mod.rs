@@ -19,6 +19,7 @@ mod offline;
 mod other_account;
 mod output;
 mod paths;
+mod replaced_streams;
 mod repo;
 mod repo_place;
 mod repo_source;

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt as _;
 
 use super::permissions::{permissions_to_grant, report_denial, report_permissions};
-use super::replaced_streams::ReplacedStreams;
 use super::stream;
 use crate::cli::{Output, RestoreAccount};
 use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, start_output};
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::Source;
 use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, exit_of_backup, interruption, unless, worst_exit};

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use futures_util::FutureExt as _;
 use lifeboat_repository::internal::{Moment, Purpose};
 
-use super::replaced_streams::ReplacedStreams;
 use super::stream::if_exists_of;
 use crate::cli::{FromRepo, RestoreConsumer};
 use crate::command::conclusion::Conclusion;
@@ -13,6 +12,7 @@ use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::other_account::refuse_other_account;
 use crate::command::output::start_output;
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;

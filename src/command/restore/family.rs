@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::BoxFuture;
 
-use super::replaced_streams::ReplacedStreams;
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::report::recovery_plan::describe_family;
 use crate::ui;
 use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};

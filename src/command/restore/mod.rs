@@ -4,7 +4,6 @@ pub(super) mod account;
 pub(super) mod consumer;
 mod family;
 mod permissions;
-pub(super) mod replaced_streams;
 pub(super) mod stream;
 pub(super) mod system;
 pub(super) mod test;

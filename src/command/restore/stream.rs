@@ -7,7 +7,6 @@ use lifeboat_repository::internal::Purpose;
 
 use super::family::FamilyRestore;
 use super::permissions::{report_denial, report_permissions};
-use super::replaced_streams::ReplacedStreams;
 use crate::cli::{Output, OverrideArgs, RestoreArgs, RestoreStream};
 use crate::command::beside::Alternative;
 use crate::command::conclusion::Conclusion;
@@ -15,6 +14,7 @@ use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::offline::read_stream_config;
 use crate::command::output::{print_result, start_output};
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::{Source, work_directory};
 use crate::command::tally::{Counter, Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, connect, interruption, unless, worst_exit};

@@ -8,13 +8,13 @@ use glob::Pattern;
 
 use super::account::{exit_of_not_restorable, report_failures};
 use super::permissions::{permissions_to_grant, report_permissions};
-use super::replaced_streams::ReplacedStreams;
 use super::stream::{check_keep_newer, restore_options};
 use crate::cli::RestoreSystem;
 use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, start_output};
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::Source;
 use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, interruption, unless, worst_exit};

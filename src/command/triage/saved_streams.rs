@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use crate::cli::Triage as Arguments;
 use crate::command::Failure;
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_place::read_identities;
-use crate::command::restore::replaced_streams::ReplacedStreams;
 use crate::command::saved::is_any_repository;
 use lifeboat_engine::internal::backup::find_encrypted;
 

@@ -18,7 +18,7 @@ use lifeboat_engine::internal::backup::decryption_command;
 const MAX_DEPTH: usize = 2;
 
 /// How replaced streams are left on the disk. Dropping it encrypts those that are still plain.
-pub(in crate::command) struct ReplacedStreams {
+pub(super) struct ReplacedStreams {
     /// Not set if they stay as they are.
     recipients: Option<Recipients>,
     places: Mutex<Vec<Place>>,
@@ -33,7 +33,7 @@ struct Place {
 
 impl ReplacedStreams {
     /// Takes the recipients of the first repository that is encrypted, and watches the directory `keep_old`.
-    pub(in crate::command) async fn for_repositories(
+    pub(super) async fn for_repositories(
         locations: &[String],
         keep_old: Option<&Path>,
     ) -> Result<Self, Failure> {
@@ -54,7 +54,7 @@ impl ReplacedStreams {
     }
 
     /// Adds a directory in which a restore is about to save streams.
-    pub(in crate::command) fn watch(&self, root: &Path) {
+    pub(super) fn watch(&self, root: &Path) {
         self.places.lock().push(Place {
             root: root.to_owned(),
             earlier: find_backups(root, MAX_DEPTH),
@@ -62,10 +62,7 @@ impl ReplacedStreams {
     }
 
     /// Encrypts each directory, and changes its path to that of the encrypted file.
-    pub(in crate::command) fn protect(
-        &self,
-        directories: Vec<&mut PathBuf>,
-    ) -> Result<(), Failure> {
+    pub(super) fn protect(&self, directories: Vec<&mut PathBuf>) -> Result<(), Failure> {
         let Some(recipients) = &self.recipients else {
             return Ok(());
         };
