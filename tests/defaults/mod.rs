@@ -5,4 +5,5 @@ mod checks;
 mod drills;
 mod input;
 mod repairs;
+mod repositories;
 mod restores;
