@@ -1,9 +1,11 @@
 //! A disaster never displaces the good backup.
 
+use lifeboat_wait::{Probe, until};
 use rstest::rstest;
 use serde_json::json;
 
 use super::context::RepoContext;
+use crate::support::context::TIMEOUT;
 
 #[derive(Debug, Clone, Copy)]
 enum Disaster {
@@ -140,12 +142,21 @@ async fn a_writer_follows_streams_through_restarts_and_a_wipe() {
         .await
         .unwrap();
     context.wait_current().await;
-    let (point, requests) = (context.metric("point"), context.metric("requests"));
-    context.wait_current().await;
-    assert_eq!(
-        (context.metric("point"), context.metric("requests")),
-        (point, requests)
-    );
+    let point = context.metric("point");
+    // The verification that follows the last point ends beside the rounds.
+    let is_idle = until(TIMEOUT, || async {
+        let requests = context.metric("requests");
+        for _ in 0..3 {
+            context.wait_current().await;
+        }
+        if context.metric("requests") == requests {
+            Probe::Ready(())
+        } else {
+            Probe::Pending(format!("further requests after {requests:?}"))
+        }
+    });
+    is_idle.await.unwrap();
+    assert_eq!(context.metric("point"), point);
 
     let node = context.cluster.node("n1");
     node.stop().await.unwrap();
