@@ -25,6 +25,9 @@ pub struct SalvageRecord {
     pub(super) lost_sequences: Vec<(u64, Option<u64>)>,
     pub(super) lost_consumers: BTreeSet<String>,
     pub(super) lost_positions: BTreeSet<String>,
+    /// Whether the stream had deleted every other message that the backup lacks. Only temporary exports of points know that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_exact: bool,
 }
 
 /// What a backup contains, with the checksums to verify it.
@@ -224,13 +227,14 @@ pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
     update_manifest(directory, |manifest| manifest.replaced = replaced)
 }
 
-/// Records that a backup lacks these messages, so that a salvage does not take them for deleted. The consumers are those of
+/// Records that a backup has lost exactly these messages, so that a salvage takes only its other gaps for deletions. The consumers are those of
 /// the `head`, which can be the result of a salvage too.
 pub fn mark_lost(directory: &Path, lost: &Sequences, head: Option<&Manifest>) -> Result<()> {
     let mut record = head
         .and_then(|head| head.salvage.clone())
         .unwrap_or_default();
     record.account = None;
+    record.is_exact = true;
     record.lost_sequences.clear();
     let mut sequences = lost.iter().peekable();
     while let Some(first) = sequences.next() {

@@ -380,6 +380,8 @@ impl Reading {
             .fold(survey.last, u64::max);
         // Its index lacks the lost messages, and its last record can be the mark of a sequence.
         (survey.first, survey.deleted) = Default::default();
+        survey.is_exact |= earlier.is_exact;
+        survey.gaps_are_deletions = earlier.is_exact;
         survey.lost_configs.extend(earlier.lost_consumers);
         survey.lost_states.extend(earlier.lost_positions);
     }

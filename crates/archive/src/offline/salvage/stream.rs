@@ -102,6 +102,7 @@ pub(super) fn salvage_stream(
         .collect(),
         lost_consumers: consumers.lost,
         lost_positions: consumers.lost_positions,
+        is_exact: false,
     };
     let (source, format) = rewrite_source(plan, config.meta, consumers.all);
     let (scan, saved) = (&source.scan, &consumers.reports);
