@@ -241,9 +241,11 @@ fn join(
     }
     let messages = Archive::concatenate(archives);
     replace_messages(head, &messages, &intact, stream.read_until, target)?;
+    let lost = stream.content.live() - intact;
     Ok(mark_lost(
         target,
-        &(stream.content.live() - intact),
+        &lost,
         head.manifest.as_ref(),
+        !stream.is_incomplete,
     )?)
 }

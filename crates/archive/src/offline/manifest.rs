@@ -227,14 +227,19 @@ pub fn mark_replaced(directory: &Path, replaced: bool) -> Result<()> {
     update_manifest(directory, |manifest| manifest.replaced = replaced)
 }
 
-/// Records that a backup has lost exactly these messages, so that a salvage takes only its other gaps for deletions. The consumers are those of
+/// Records that a backup has lost these messages. If that `is_exact`, a salvage takes its other gaps for deletions. The consumers are those of
 /// the `head`, which can be the result of a salvage too.
-pub fn mark_lost(directory: &Path, lost: &Sequences, head: Option<&Manifest>) -> Result<()> {
+pub fn mark_lost(
+    directory: &Path,
+    lost: &Sequences,
+    head: Option<&Manifest>,
+    is_exact: bool,
+) -> Result<()> {
     let mut record = head
         .and_then(|head| head.salvage.clone())
         .unwrap_or_default();
     record.account = None;
-    record.is_exact = true;
+    record.is_exact = is_exact;
     record.lost_sequences.clear();
     let mut sequences = lost.iter().peekable();
     while let Some(first) = sequences.next() {
