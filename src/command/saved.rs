@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lifeboat_repository::internal::{
-    Hold, Identities, Incident, Moment, Repository, RepositoryError, StreamAtPoint,
+    Hold, Identities, Incident, Moment, Repository, RepositoryError, StreamAtPoint, is_bucket,
 };
 
 use super::Failure;
@@ -32,7 +32,11 @@ pub(super) struct Sources {
 }
 
 pub(super) fn is_any_repository(path: &Path) -> bool {
-    is_repository(path) || is_system_repository(path)
+    let location = path.to_string_lossy();
+    is_bucket(&location)
+        || location.starts_with("file://")
+        || is_repository(path)
+        || is_system_repository(path)
 }
 
 fn read_confirmations(directories: &[PathBuf]) -> Result<Vec<Confirmation>, OfflineError> {
@@ -347,7 +351,7 @@ fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
         .then(|| String::from("it lacks messages or consumers"));
     Backup {
         path: location.into(),
-        taken_at: stream.at,
+        taken_at: stream.read_until,
         messages: stream.messages,
         last_sequence: stream.last_sequence,
         missing: missing.into_iter().collect(),

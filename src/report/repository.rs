@@ -33,6 +33,10 @@ pub(crate) struct Listing {
     /// The streams of the last of these points.
     pub(crate) streams: BTreeMap<String, StreamAtPoint>,
     pub(crate) incidents: Vec<Incident>,
+    /// The points that have recorded them.
+    pub(crate) with_incident: Sequences,
+    /// In the list of a system, the repository of the account. The points of the incidents are in that repository.
+    pub(crate) account_location: Option<String>,
     pub(crate) events: Events,
     pub(crate) damage: Vec<String>,
 }
@@ -78,6 +82,7 @@ fn points_text(numbers: &Sequences) -> String {
 fn point_json(point: &Point) -> Value {
     json!({
         "number": point.number,
+        "time": time_text(point.time()),
         "began_at": time_text(point.began_at),
         "ended_at": time_text(point.ended_at),
         "streams": point.streams().collect::<Vec<_>>(),
@@ -96,7 +101,7 @@ pub(crate) fn round_text(round: &Round) -> String {
     let mut text = format!(
         "point {} at {}: {} of {} changed, {} added, {}",
         point.number,
-        time_text(point.ended_at),
+        time_text(point.time()),
         point.changed_streams().count(),
         count(point.streams().count() as u64, "stream"),
         count(point.added_messages, "message"),
@@ -136,6 +141,7 @@ pub(crate) fn listing_json(listing: &Listing) -> Value {
         "stream": listing.selected.as_ref().map(|(name, messages)| json!({ "name": name, "messages": messages })),
         "streams": listing.streams,
         "incidents": listing.incidents,
+        "account_repository": listing.account_location,
         "damage": listing.damage,
     }))
 }
@@ -149,12 +155,8 @@ fn points_table(listing: &Listing) -> Table {
     );
     points.set_header(["time", "point", "streams", &messages, "added", "size", ""]);
     for point in &listing.points {
-        let has_incident = listing
-            .incidents
-            .iter()
-            .any(|one| one.point == point.number);
         let marks = [
-            (has_incident, "incident"),
+            (listing.with_incident.contains(point.number), "incident"),
             (!point.missing.is_empty(), "incomplete"),
         ];
         let marks = marks
@@ -162,7 +164,7 @@ fn points_table(listing: &Listing) -> Table {
             .filter(|(applies, _)| *applies)
             .map(|(_, mark)| *mark);
         points.add_row([
-            time_text(point.ended_at),
+            time_text(point.time()),
             point.number.to_string(),
             point.streams().count().to_string(),
             match selected.map(|(_, messages)| messages.get(&point.number)) {
@@ -242,10 +244,15 @@ pub(crate) fn repository_verification_text(report: &VerifyReport, result: Verify
             true => String::new(),
             false => format!("stream {} of ", list_first(MAX_NAMED, &damage.streams)),
         };
-        lines.push(format!(
-            "{object} {}: it affects {streams}{}",
-            damage.reason,
+        // A system can have pruned its point, while the account keeps its own.
+        let points = if damage.points.is_empty() {
+            String::from("a state that is kept for an incident or a hold")
+        } else {
             points_text(&damage.points)
+        };
+        lines.push(format!(
+            "{object} {}: it affects {streams}{points}",
+            damage.reason
         ));
     }
     if !report.incomplete.is_empty() {

@@ -74,9 +74,7 @@ impl Pruned {
         let mut point = Point::read(store, number).await?;
         for (stream, last) in &self.dropped {
             if point.streams.get(stream).is_some_and(|own| own <= last) {
-                point.streams.remove(stream);
-                point.versions.remove(stream);
-                point.unconfirmed.remove(stream);
+                point.drop_stream(stream);
             }
         }
         Ok(point)
@@ -153,7 +151,7 @@ pub enum Moment {
     Latest,
     /// The point with this number.
     Point(u64),
-    /// The last point that has ended by this time.
+    /// The point that is listed with exactly this time, or else the last one that has ended by then.
     Time(OffsetDateTime),
     /// The newest point, but each stream with an open incident as it was before that.
     LastGood,

@@ -111,7 +111,7 @@ impl Repository {
             let live = version.stream.live();
             let messages = concatenate(parts.iter().zip(&archives), live, &version.part)?;
             let head = BackupFiles::open(&newest)?;
-            let written = replace_messages(&head, &messages, live, described.at, &target);
+            let written = replace_messages(&head, &messages, live, described.read_until, &target);
             let manifest = written.map_err(|mut error| {
                 if let OfflineError::Archive(ArchiveError::Io { what, .. }) = &mut error {
                     *what = format!("{what} of {}", target.display());
@@ -200,11 +200,9 @@ impl Repository {
 
 /// Fails if patterns select none of `all` streams of a point, or if all selected ones have failed.
 fn check_selection(point: &Point, all: &[&str], names: &NameFilter) -> Result<()> {
-    let mut unsaved = point
-        .unconfirmed
-        .iter()
-        .filter(|(stream, _)| names.matches(stream));
-    let failed = unsaved.find_map(|(stream, one)| Some((stream, one.failure.as_ref()?)));
+    let failed = point
+        .absent_streams()
+        .find(|(stream, _)| names.matches(stream));
     if all.iter().any(|stream| names.matches(stream)) || (failed.is_none() && !names.has_patterns())
     {
         return Ok(());
@@ -235,14 +233,12 @@ fn begin_record(point: &Point, names: &NameFilter) -> AccountRecord {
         .streams()
         .map(|stream| (stream.to_owned(), StreamRecord::Excluded));
     record.streams.extend(excluded);
-    for (stream, unconfirmed) in point
-        .unconfirmed
-        .iter()
-        .filter(|(stream, _)| names.matches(stream))
-    {
-        if let (None, Some(reason)) = (unconfirmed.last_read_at, unconfirmed.failure.clone()) {
-            let failed = StreamRecord::Failed { reason };
-            record.streams.insert(stream.clone(), failed);
+    for (stream, reason) in point.absent_streams() {
+        if names.matches(stream) {
+            let reason = reason.to_owned();
+            record
+                .streams
+                .insert(stream.to_owned(), StreamRecord::Failed { reason });
         }
     }
     record
@@ -255,7 +251,7 @@ fn find_old_states(point: &Point, names: &NameFilter) -> Findings {
         let Some(time) = unconfirmed.last_read_at else {
             continue;
         };
-        if !names.matches(stream) || point.taken_back.contains(stream) {
+        if !names.matches(stream) || point.taken_back.contains_key(stream) {
             continue;
         }
         let (topic, reason) = match &unconfirmed.failure {

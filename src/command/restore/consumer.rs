@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use futures_util::FutureExt as _;
 use lifeboat_repository::internal::{Moment, Purpose};
 
-use super::replaced_streams::ReplacedStreams;
 use super::stream::if_exists_of;
 use crate::cli::{FromRepo, RestoreConsumer};
 use crate::command::conclusion::Conclusion;
@@ -13,6 +12,7 @@ use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::other_account::refuse_other_account;
 use crate::command::output::start_output;
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::Source;
 use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;
@@ -51,8 +51,11 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
     match &plan.reload {
         _ if arguments.dry_run => {}
         Some(reload) => {
-            let replaced =
-                ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
+            let replaced = ReplacedStreams::for_repositories(
+                arguments.source.repo.as_slice(),
+                Some(&keep_old),
+            )
+            .await?;
             let progress = TransferProgress::new(can_draw);
             let restore = reload.execute(
                 &connection,
@@ -64,7 +67,7 @@ pub(crate) async fn run(arguments: RestoreConsumer) -> Outcome {
             let summary = supervise_restore(&connection, IfExists::Replace, restore).await;
             progress.clear();
             let lacks = summary?.findings.into_iter();
-            replaced.protect(vec![&mut keep_old]).await?;
+            replaced.protect(vec![&mut keep_old])?;
             plan.findings
                 .extend(lacks.filter(|finding| finding.kind() != Kind::Information));
             plan.findings.add(

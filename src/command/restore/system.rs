@@ -8,13 +8,13 @@ use glob::Pattern;
 
 use super::account::{exit_of_not_restorable, report_failures};
 use super::permissions::{permissions_to_grant, report_permissions};
-use super::replaced_streams::ReplacedStreams;
 use super::stream::{check_keep_newer, restore_options};
 use crate::cli::RestoreSystem;
 use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_backup_of_drill;
 use crate::command::interrupt::supervise_restore;
 use crate::command::output::{print_result, start_output};
+use crate::command::replaced_streams::ReplacedStreams;
 use crate::command::repo_source::Source;
 use crate::command::tally::{Repairs, exit_of_tally};
 use crate::command::{Failure, Outcome, interruption, unless, worst_exit};
@@ -57,7 +57,11 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
         Conclusion::new(&findings_of_backup(&record, &source), allowances).report();
         return Ok(source.exit(expected));
     }
-    let replaced = ReplacedStreams::for_repositories(arguments.source.repo.as_slice()).await?;
+    let replaced = ReplacedStreams::for_repositories(
+        arguments.source.repo.as_slice(),
+        options.stream.keep_old.as_deref(),
+    )
+    .await?;
     let bars = AccountBars::new(can_draw);
     let repair = SystemRepair::begin(&source, &plan, &record);
     let summary = supervise_restore(
@@ -76,7 +80,7 @@ pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     }
     let accounts = summary.accounts.values_mut();
     let directories = accounts.flat_map(AccountRestoreSummary::replaced_backups_mut);
-    replaced.protect(directories.collect()).await?;
+    replaced.protect(directories.collect())?;
     let mut findings = findings_of_backup(&record, &source);
     for (name, account) in &summary.accounts {
         findings.extend(account.all_findings().in_account(name));

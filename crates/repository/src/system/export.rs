@@ -7,14 +7,14 @@ use futures_util::future::BoxFuture;
 
 use super::point::SystemPoint;
 use super::repository::SystemRepository;
-use crate::catalog::Moment;
+use crate::catalog::{Catalog, Moment};
 use crate::choice::{Choice, Purpose, find_open_losses};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::export::{Export, ExportOptions};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
-use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::compat::remarks::{AccountMention, findings_of};
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::{Staging, SystemRecord};
@@ -56,6 +56,7 @@ impl SystemRepository {
             select(&mut record, filter);
             let (mut damage, mut missing) = (Vec::new(), Findings::default());
             let mut is_last_good = false;
+            let mut absences = Vec::new();
             for (id, entry) in &mut record.accounts {
                 let name = &entry.name;
                 if let Some(object) = entry.jwt.take() {
@@ -72,20 +73,24 @@ impl SystemRepository {
                 let exporting = async {
                     let location = self.account_location(&directory);
                     let repository = open_account(&location).await?;
-                    let choice = choose(&repository, purpose, moment, *number, &names).await?;
-                    let mut own = choice.point;
-                    own.ended_at = point.moment_of(id, &own);
+                    let catalog = repository.catalog().await?;
+                    let choice = catalog
+                        .choose_for_system(purpose, moment, *number, &names)
+                        .await?;
+                    let own = point.adopt(id, choice.point);
                     is_last_good |= choice.moment == Moment::LastGood;
                     missing.extend(choice.findings.in_account(name));
                     let open = choice.incidents.into_iter();
                     incidents.extend(open.map(|incident| (name.clone(), incident)));
-                    if had_selected(&own, &names) {
+                    if own.streams().any(|stream| names.matches(stream)) {
                         let export = repository
                             .export(&own, &names, &staging.path().join(&directory), options)
                             .await?;
                         accounts.insert(name.clone(), export);
                         (entry.directory, entry.began_at) =
                             (Some(directory), Some(time_text(own.began_at)));
+                    } else {
+                        absences.extend(describe_absent(&own, name, &names));
                     }
                     Ok(())
                 };
@@ -99,6 +104,7 @@ impl SystemRepository {
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.ended_at = time_text(point.ended_at);
             record.missing.extend(damage);
+            record.missing.extend(absences);
             let unselected = point.describe_unselected(|id| record.accounts.contains_key(id));
             missing.add_all(topics::UNSELECTED_STREAM, unselected);
             record.notes.extend(point.describe_gone());
@@ -127,12 +133,18 @@ fn select(record: &mut SystemRecord, filter: &SystemFilter) {
     (record.accounts).retain(|id, one| filter.streams_of(id, &one.name).is_some());
 }
 
-fn had_selected(point: &Point, names: &NameFilter) -> bool {
+/// Describes the selected streams of an account that has nothing to export.
+fn describe_absent(point: &Point, account: &str, names: &NameFilter) -> Vec<String> {
     point
-        .streams
-        .keys()
-        .chain(point.unconfirmed.keys())
-        .any(|one| names.matches(one))
+        .absent_streams()
+        .filter(|(stream, _)| names.matches(stream))
+        .map(|(stream, reason)| {
+            format!(
+                "{} lacks stream {stream}: {reason}",
+                AccountMention(account)
+            )
+        })
+        .collect()
 }
 
 fn name_account(name: &str, error: RepositoryError) -> RepositoryError {
@@ -150,34 +162,38 @@ async fn open_account(location: &str) -> Result<Repository> {
     }
 }
 
-/// Chooses the point of an account that belongs to a point of its system.
-async fn choose(
-    repository: &Repository,
-    purpose: Purpose,
-    moment: Option<Moment>,
-    number: u64,
-    names: &NameFilter,
-) -> Result<Choice> {
-    let location = repository.location();
-    let catalog = repository.catalog().await?;
-    if !catalog.numbers().contains(number) {
-        return Err(RepositoryError::damaged(
-            location,
-            format!("no longer has point {number}"),
-        ));
+impl Catalog {
+    /// Chooses the point of an account that has this `number` in a point of its system.
+    ///
+    /// # Errors
+    /// Those of [`Self::choose`].
+    pub async fn choose_for_system(
+        &self,
+        purpose: Purpose,
+        moment: Option<Moment>,
+        number: u64,
+        names: &NameFilter,
+    ) -> Result<Choice> {
+        let location = self.store.location();
+        if !self.numbers().contains(number) {
+            return Err(RepositoryError::damaged(
+                location,
+                format!("no longer has point {number}"),
+            ));
+        }
+        let mut incidents = self.incidents().await?;
+        incidents.retain(|one| one.point <= number && names.matches(&one.stream));
+        let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
+        let own = if is_last_good && !incidents.is_empty() {
+            Moment::LastGood
+        } else {
+            Moment::Point(number)
+        };
+        let choice = self.choose_for(purpose, Some(own), names).await?;
+        Ok(Choice {
+            findings: find_open_losses(purpose, moment, &incidents, Some(location)),
+            incidents,
+            ..choice
+        })
     }
-    let mut incidents = catalog.incidents().await?;
-    incidents.retain(|one| one.point <= number && names.matches(&one.stream));
-    let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
-    let own = if is_last_good && !incidents.is_empty() {
-        Moment::LastGood
-    } else {
-        Moment::Point(number)
-    };
-    let choice = catalog.choose_for(purpose, Some(own), names).await?;
-    Ok(Choice {
-        findings: find_open_losses(purpose, moment, &incidents, Some(location)),
-        incidents,
-        ..choice
-    })
 }
