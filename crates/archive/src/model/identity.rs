@@ -34,6 +34,9 @@ pub struct Origin {
     /// Whether the servers are known to be those of a drill or lab. Only a manifest stores that.
     #[serde(skip)]
     pub is_drill: bool,
+    /// Whether the running server is known to be standalone. A leaf node has a cluster name even then.
+    #[serde(skip)]
+    pub is_standalone: bool,
 }
 
 impl Origin {
@@ -76,6 +79,7 @@ impl fmt::Display for Origin {
         match named.map(String::as_str).collect::<Vec<_>>().join(", ") {
             _ if self.clusters.is_empty() => Ok(()),
             names if names.is_empty() => f.write_str(" on a single server"),
+            name if self.is_standalone => write!(f, " on the single server {name}"),
             names => write!(f, " in cluster {names}"),
         }
     }
@@ -164,7 +168,7 @@ mod tests {
             account: Some(account.to_owned()).filter(|name| name != "?"),
             domain: Some(domain.to_owned()),
             clusters: clusters.iter().map(|name| (*name).to_owned()).collect(),
-            is_drill: false,
+            ..Origin::default()
         };
         let own = origin("A", "", &["east", "west"]);
         for (other, expected) in [

@@ -19,6 +19,8 @@ pub(super) struct Cache {
     /// The versions of servers before 2.11, which streams do not report.
     pub(super) old_versions: Mutex<BTreeMap<ServerKey, Option<Version>>>,
     pub(super) account: Mutex<Option<KnownAccount>>,
+    /// What a server has shown, after its name.
+    pub(super) topology: parking_lot::Mutex<Option<(String, Topology)>>,
     /// By API prefix.
     pub(super) memories: parking_lot::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.
@@ -27,6 +29,13 @@ pub(super) struct Cache {
     pub(super) background_transfers: Transfers,
     /// The second connection, for batches, or when and why it could not be opened.
     pub(super) raw_client: Mutex<Option<Result<RawClient, (Instant, RequestError)>>>,
+}
+
+/// How a server runs JetStream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Topology {
+    Standalone,
+    Clustered,
 }
 
 /// What a server says about a connection.

@@ -116,7 +116,7 @@ impl Connection {
             version = server.version,
             "connected"
         );
-        Ok(Self {
+        let connection = Self {
             transfers: Transfers::default(),
             turns: Arc::default(),
             cache: Arc::default(),
@@ -129,7 +129,12 @@ impl Connection {
             request_timeout: settings.timeout.unwrap_or(REQUEST_TIMEOUT),
             role: Role::General,
             retry_within: RETRY_WITHIN,
-        })
+        };
+        // The users of a cluster are spared the request, which can be denied, or get no response.
+        if connection.is_named_like_its_cluster() {
+            Box::pin(connection.learn_topology(connection.short_timeout())).await;
+        }
+        Ok(connection)
     }
 
     /// Names the context of the `nats` CLI that the settings are based on. Commands in errors then use it.

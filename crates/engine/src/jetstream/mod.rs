@@ -58,6 +58,7 @@ mod system;
 mod tenure;
 mod tls;
 mod tls_first;
+mod topology;
 mod transfers;
 mod turn;
 mod turn_queue;

@@ -38,6 +38,7 @@ impl Connection {
             origin.clusters.insert(server.cluster.unwrap_or_default());
             origin.account = self.cached_user().await.map(|user| user.account);
         }
+        origin.is_standalone = self.is_standalone();
         origin.is_drill = self.is_to_drill().await;
         origin
     }

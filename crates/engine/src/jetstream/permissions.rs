@@ -60,7 +60,7 @@ impl Connection {
         let subject = self.api_subject(call);
         let deadline = Instant::now() + self.retry_within();
         loop {
-            let Err(error) = self.send_probe(&subject).await else {
+            let Err(error) = self.send_probe(&subject, self.request_timeout()).await else {
                 return Ok(());
             };
             if error
@@ -80,15 +80,18 @@ impl Connection {
     /// the server responds with "no responders". A subscriber of a wildcard suppresses that response.
     pub(crate) async fn probe_chunks(&self, stream: &str) -> Result<()> {
         let pattern = chunk_subjects(stream);
-        match self.send_probe(&draw_subject(&pattern)).await {
+        match self
+            .send_probe(&draw_subject(&pattern), self.request_timeout())
+            .await
+        {
             Ok(()) | Err(RequestError::NoResponders(_)) => Ok(()),
             Err(RequestError::PublishDenied(_)) => Err(RequestError::PublishDenied(pattern)),
             Err(error) => Err(error),
         }
     }
 
-    async fn send_probe(&self, subject: &str) -> Result<()> {
-        let request = self.request(subject, None, INVALID_JSON.into(), self.request_timeout());
+    pub(super) async fn send_probe(&self, subject: &str, within: Duration) -> Result<()> {
+        let request = self.request(subject, None, INVALID_JSON.into(), within);
         decode::<IgnoredAny>(subject, &request.await?).map(drop)
     }
 

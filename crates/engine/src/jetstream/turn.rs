@@ -93,9 +93,4 @@ impl Connection {
             _local: local,
         }
     }
-
-    /// Whether the connected server has JetStream, and is part of a cluster. Clusters count their streams under a lock.
-    pub(crate) fn survives_parallel_restores(&self) -> bool {
-        self.connected_server().is_some() && self.cluster_name().is_some()
-    }
 }

@@ -55,11 +55,6 @@ impl StreamInfo {
 }
 
 impl Connection {
-    /// Whether the connected server stores all streams.
-    pub(crate) fn is_standalone(&self) -> bool {
-        self.connected_server().is_some() && self.cluster_name().is_none()
-    }
-
     /// Returns the version of the server that leads a stream, given its response to `STREAM.INFO`.
     pub(crate) async fn leader_version(&self, info: &StreamInfo) -> Option<Version> {
         if let Some(version) = info.reported_version() {

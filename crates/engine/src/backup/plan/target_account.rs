@@ -64,7 +64,11 @@ impl TargetAccount {
     async fn fetch_after(connection: &Connection, loading: AccountLoading) -> Result<Self> {
         let failed = || BackupError::request("reading the streams and limits of the account");
         let totals = connection.wait_account_totals().await.map_err(failed())?;
-        let streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        let (streams, ()) = tokio::join!(
+            connection.list_streams(|_| true),
+            connection.learn_topology(connection.request_timeout())
+        );
+        let streams = streams.map_err(failed())?;
         Ok(Self {
             subjects: SubjectIndex::of(&streams.infos),
             origin: connection.origin(&streams.infos).await,
