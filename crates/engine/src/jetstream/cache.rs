@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 use super::error::RequestError;
 use super::memory::Memory;
 use super::raw::RawClient;
+use super::seats::SubscriptionRoom;
 use super::transfers::Transfers;
 
 /// An API prefix, and the name of a server.
@@ -21,6 +22,7 @@ pub(super) struct Cache {
     pub(super) account: Mutex<Option<KnownAccount>>,
     /// What a server has shown, after its name.
     pub(super) topology: parking_lot::Mutex<Option<(String, Topology)>>,
+    pub(super) subscriptions: SubscriptionRoom,
     /// By API prefix.
     pub(super) memories: parking_lot::Mutex<BTreeMap<String, Memory>>,
     /// Locked by the request whose response the checks of a leaf connection wait for.

@@ -1,18 +1,15 @@
 //! A connection to an account, with requests, API calls and the messages of transfers.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use async_nats::connection::State;
-use async_nats::{Client, HeaderMap, Message, Request, ServerAddr, Subscriber};
+use async_nats::{Client, HeaderMap, Request, ServerAddr};
 use bytes::Bytes;
-use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
 use semver::Version;
-use tokio::time::timeout;
 use tracing::debug;
 
 use super::cache::Cache;
@@ -30,7 +27,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long requests are retried: an election takes up to nine seconds.
 pub(super) const RETRY_WITHIN: Duration = Duration::from_secs(20);
 /// How often the state of the connection is checked.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A server counts as unreachable after this time without a connection.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
 
@@ -175,50 +172,6 @@ impl Connection {
         self.client.connection_state() == State::Connected
     }
 
-    /// Whether the client lost the connection that it had at this connect count.
-    fn is_lost_since(&self, connect_count: u64) -> bool {
-        self.connect_count() != connect_count || !self.is_connected()
-    }
-
-    /// Returns the next message of a transfer that started at this connect count. A transfer does not survive
-    /// a reconnect, because the server does not send lost messages again.
-    ///
-    /// # Errors
-    /// [`RequestError::Disconnected`] as soon as the connection is lost, and
-    /// [`RequestError::TimedOut`].
-    pub(super) async fn next_transfer_message(
-        &self,
-        messages: &mut Subscriber,
-        subject: &str,
-        connect_count: u64,
-        within: Duration,
-    ) -> Result<Message> {
-        let deadline = Instant::now() + within;
-        let mut violation = pin!(
-            self.violations
-                .wait_violation(|denied| belongs_to_transfer(denied, subject))
-        );
-        loop {
-            let next = tokio::select! {
-                next = timeout(POLL_INTERVAL, messages.next()) => next,
-                error = &mut violation => return Err(error),
-            };
-            if self.is_lost_since(connect_count) {
-                let reason = "the connection was lost during the transfer";
-                return Err(RequestError::disconnected(subject)(reason));
-            }
-            match next {
-                Ok(Some(message)) => return Ok(message),
-                Ok(None) => {
-                    let reason = "the subscription ended";
-                    return Err(RequestError::disconnected(subject)(reason));
-                }
-                Err(_) if Instant::now() < deadline => {}
-                Err(_) => return Err(RequestError::timed_out(subject, within)),
-            }
-        }
-    }
-
     /// Returns the version of the connected server. Streams can be on other servers.
     pub fn server_version(&self) -> Option<Version> {
         Version::parse(&self.client.server_info().version).ok()
@@ -324,24 +277,6 @@ impl Connection {
         format!("{}.{call}", self.prefix)
     }
 
-    /// Sends a request that gets several responses.
-    pub(super) async fn request_many(
-        &self,
-        subject: &str,
-        body: &(impl ToString + Sync),
-    ) -> Result<Subscriber> {
-        let inbox = self.client.new_inbox();
-        let responses = self.client.subscribe(inbox.clone()).await;
-        let responses = responses.map_err(RequestError::disconnected(subject))?;
-        debug!(subject, "request to all servers");
-        let body = body.to_string().into();
-        let sent = self
-            .client
-            .publish_with_reply(subject.to_owned(), inbox, body);
-        sent.await.map_err(RequestError::disconnected(subject))?;
-        Ok(responses)
-    }
-
     /// Sends a request and returns the payload of the response.
     pub(super) async fn request(
         &self,
@@ -375,12 +310,4 @@ impl Connection {
         (response.ok_or_else(|| RequestError::timed_out(subject, within))?)
             .map_err(|error| RequestError::from_request(subject, within, &error))
     }
-}
-
-/// Whether a transfer publishes to a subject. Restores publish chunks to their own subject. Snapshots publish
-/// acknowledgements to a subject that contains the name of the stream.
-fn belongs_to_transfer(published: &str, transfer: &str) -> bool {
-    let acknowledged = published.strip_prefix("$JS.SNAPSHOT.ACK.");
-    published == transfer
-        || acknowledged.is_some_and(|rest| rest.split('.').next() == transfer.rsplit('.').next())
 }

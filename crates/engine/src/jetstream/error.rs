@@ -167,6 +167,11 @@ impl RequestError {
         }
     }
 
+    pub(super) fn too_many_subscriptions(subject: &str) -> Self {
+        let reason = "maximum subscriptions exceeded; raise max_subscriptions of the server, the account or the user to 10 or more";
+        Self::withheld(subject, reason.to_owned())
+    }
+
     /// Whether the server reported that the sequence has no message.
     pub fn is_message_not_found(&self) -> bool {
         let was_removed = matches!(self, Self::Rejected { err_code: DELETION_FAILED, description, .. }

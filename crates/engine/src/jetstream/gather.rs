@@ -54,6 +54,7 @@ impl Connection {
         is_complete: impl Fn(&[T]) -> bool,
     ) -> Result<Vec<T>> {
         let mut violation = pin!(self.violations().wait_violation(|denied| denied == subject));
+        let rejections = self.rejection_count();
         let mut responses = self.request_many(subject, &body).await?;
         let deadline = Instant::now() + within;
         let (mut idle_deadline, mut all) = (deadline, Vec::new());
@@ -63,6 +64,9 @@ impl Connection {
                 error = &mut violation => return Err(error),
             };
             let Ok(Some(message)) = next else {
+                if all.is_empty() && self.rejection_count() > rejections {
+                    return Err(RequestError::too_many_subscriptions(subject));
+                }
                 return Ok(all);
             };
             if message.status == Some(StatusCode::NO_RESPONDERS) {

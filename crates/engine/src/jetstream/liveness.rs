@@ -21,7 +21,8 @@ impl Connection {
     }
 
     pub(super) async fn start_liveness_at(&self, subject: String) -> Result<Liveness> {
-        Liveness::start(self.client().clone(), subject).await
+        let requests = self.subscribe(&subject).await?;
+        Liveness::start(self.client().clone(), subject, requests).await
     }
 
     /// Whether a subject has a responder. Only the server's "no responders" status means that it has none.

@@ -68,13 +68,13 @@ impl Connection {
         let qualified_name = format!("{}.{name}", self.api_prefix());
         let lock_subject = format!("{prefix}.lifeboat.held.{qualified_name}");
         let claim_subject = format!("{prefix}.lifeboat.claim.{qualified_name}");
-        let announcements = self.client().subscribe(claim_subject.clone()).await;
+        let announcements = self.subscribe(&claim_subject).await?;
         let mut contender = Contender {
             connection: self,
             subject: claim_subject,
             id,
             sent: 0,
-            announcements: announcements.map_err(lost)?,
+            announcements,
         };
         match contender.announce().await? {
             Contention::NoEcho => return Ok(Some(NameLock(None))),

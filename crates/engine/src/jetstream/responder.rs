@@ -1,6 +1,6 @@
 //! Responds on a subject, which shows other clients that this process is alive.
 
-use async_nats::Client;
+use async_nats::{Client, Subscriber};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use tokio::sync::oneshot;
@@ -18,9 +18,11 @@ pub struct Liveness {
 }
 
 impl Liveness {
-    pub(super) async fn start(client: Client, subject: String) -> Result<Self> {
-        let requests = client.subscribe(subject.clone()).await;
-        let mut requests = requests.map_err(RequestError::disconnected("liveness subject"))?;
+    pub(super) async fn start(
+        client: Client,
+        subject: String,
+        mut requests: Subscriber,
+    ) -> Result<Self> {
         let flushed = client.flush().await;
         flushed.map_err(RequestError::disconnected("liveness subject"))?;
         let (stop, mut stopped) = oneshot::channel();

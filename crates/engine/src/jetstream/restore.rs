@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_nats::{Message, StatusCode, Subscriber};
+use async_nats::{Message, StatusCode};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_wait::pause_for;
@@ -21,6 +21,7 @@ use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::response::decode;
 use super::stream::StreamInfo;
+use super::subscriptions::TransferInbox;
 use super::transfers::MIN_IN_FLIGHT;
 
 /// The chunk size and concurrency of a restore.
@@ -73,7 +74,7 @@ pub struct RestoreTransfer {
     connection: Connection,
     subject: String,
     inbox: String,
-    responses: Subscriber,
+    responses: TransferInbox,
     /// The sizes of the chunks without a response, by their number.
     in_flight: BTreeMap<u64, usize>,
     sent: u64,
@@ -115,10 +116,10 @@ impl Connection {
             return Err(RequestError::EmptyStreamCreated(subject));
         };
         let inbox = self.client().new_inbox();
-        let responses = self.client().subscribe(format!("{inbox}.*")).await;
+        let responses = self.open_transfer_inbox(&format!("{inbox}.*")).await?;
         Ok(RestoreTransfer {
             connection: self.clone(),
-            responses: responses.map_err(RequestError::disconnected(&subject))?,
+            responses,
             subject,
             inbox,
             in_flight: BTreeMap::new(),
@@ -316,7 +317,7 @@ impl RestoreTransfer {
             return error;
         };
         let deadline = Instant::now() + REASON_TIMEOUT;
-        while let Ok(Some(response)) = timeout_at(deadline, self.responses.next()).await {
+        while let Ok(Some(response)) = timeout_at(deadline, self.responses.messages.next()).await {
             if let Err(reason) = decode::<Value>(&subject, &response.payload)
                 && reason.lacks_storage()
             {

@@ -7,7 +7,6 @@
 
 use std::time::Duration;
 
-use async_nats::Subscriber;
 use bytes::Bytes;
 use semver::Version;
 use serde::Deserialize;
@@ -17,6 +16,7 @@ use tracing::debug;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::{StreamInfo, StreamState};
+use super::subscriptions::TransferInbox;
 use super::transfers::Reservation;
 
 /// The time without a chunk after which a snapshot has failed. Servers abort a snapshot after at most five seconds
@@ -93,7 +93,7 @@ pub struct Snapshot {
     pub state: Value,
     subject: String,
     connection: Connection,
-    chunks: Subscriber,
+    chunks: TransferInbox,
     connect_count: u64,
 }
 
@@ -104,7 +104,7 @@ struct Response {
 }
 
 impl Connection {
-    /// Waits until the link has room for a snapshot of a stream, given its response to `STREAM.INFO`.
+    /// Waits until the link and the connection have room for a snapshot of a stream, given its response to `STREAM.INFO`.
     pub(crate) async fn reserve_snapshot(
         &self,
         info: &StreamInfo,
@@ -121,7 +121,9 @@ impl Connection {
             .last_seq
             .saturating_mul(average.unwrap_or(OVERHEAD_BYTES));
         let bytes = messages.saturating_add(OVERHEAD_BYTES * (1 + state.consumer_count as u64));
-        self.transfers().reserve(bytes.min(window as u64)).await
+        let seat = self.admit_snapshot().await;
+        let reservation = self.transfers().reserve(bytes.min(window as u64)).await;
+        reservation.with_seat(seat)
     }
 
     /// Requests a snapshot from a stream's leader. Without a leader, there is no response.
@@ -132,8 +134,7 @@ impl Connection {
         let call = format!("STREAM.SNAPSHOT.{stream}");
         let subject = self.api_subject(&call);
         let inbox = self.client().new_inbox();
-        let chunks = self.client().subscribe(inbox.clone()).await;
-        let chunks = chunks.map_err(RequestError::disconnected(&subject))?;
+        let chunks = self.open_transfer_inbox(&inbox).await?;
         // The server must register the subscription before the request, or the first chunks are lost.
         let flushed = self.client().flush().await;
         flushed.map_err(RequestError::disconnected(&subject))?;

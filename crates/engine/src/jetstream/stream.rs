@@ -355,11 +355,9 @@ impl Connection {
         within: Duration,
     ) -> Option<String> {
         let mut subscriptions = Vec::new();
-        for subject in subjects {
+        for subject in &subjects[..self.fitting_subscriptions(subjects.len()).await] {
             // Subjects to which the user may not subscribe are skipped.
-            if let Ok(subscription) = self.client().subscribe(subject.clone()).await {
-                subscriptions.push(subscription);
-            }
+            subscriptions.extend(self.subscribe(subject).await);
         }
         if subscriptions.is_empty() {
             return None;

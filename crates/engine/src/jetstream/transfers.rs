@@ -12,6 +12,8 @@ use lifeboat_wait::pause_for;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
+use super::seats::Seat;
+
 /// The most requests that a pipeline has in flight. Servers queue 10,000 for all clients.
 pub(super) const MAX_REQUESTS: usize = 512;
 /// The bytes that may be in flight on any link. They take 3.4 seconds at 10 Mbit/s.
@@ -55,6 +57,16 @@ pub(crate) struct Reservation {
     bytes: u64,
     /// Whether other transfers had to end first.
     pub(crate) has_waited: bool,
+    seat: Option<Seat>,
+}
+
+impl Reservation {
+    /// Keeps a seat for as long as the bytes.
+    pub(super) fn with_seat(mut self, seat: Seat) -> Self {
+        self.has_waited |= seat.has_waited;
+        self.seat.replace(seat);
+        self
+    }
 }
 
 impl Drop for Reservation {
@@ -146,6 +158,7 @@ impl Transfers {
             transfers: self.clone(),
             bytes,
             has_waited,
+            seat: None,
         }
     }
 

@@ -1,4 +1,4 @@
-//! Permissions violations. The server reports them separately from the request, which never gets a response.
+//! Violations of permissions and of the limit of subscriptions. The server reports them separately from the request, which never gets a response.
 
 use async_nats::{Event, ServerError};
 use tokio::sync::broadcast::error::RecvError;
@@ -9,6 +9,9 @@ use super::error::RequestError;
 /// The number of violations that are buffered for each request. The client library buffers as many.
 pub(super) const CAPACITY: usize = 128;
 
+/// `ErrTooManySubs` in `errors.go`.
+const TOO_MANY_SUBSCRIPTIONS: &str = "maximum subscriptions exceeded";
+
 /// The violations that were reported on a connection.
 #[derive(Debug, Clone)]
 pub(super) struct Violations {
@@ -17,6 +20,8 @@ pub(super) struct Violations {
     replies: watch::Sender<Option<String>>,
     /// The last other subscription that the server has denied.
     subscription: watch::Sender<Option<String>>,
+    /// The number of subscriptions that have exceeded the limit.
+    rejections: watch::Sender<usize>,
     inbox_prefix: String,
 }
 
@@ -26,6 +31,7 @@ impl Violations {
             publishes: broadcast::Sender::new(CAPACITY),
             replies: watch::Sender::default(),
             subscription: watch::Sender::default(),
+            rejections: watch::Sender::default(),
             inbox_prefix: format!("{inbox_prefix}."),
         }
     }
@@ -34,6 +40,9 @@ impl Violations {
         let Event::ServerError(ServerError::Other(text)) = event else {
             return;
         };
+        if text.eq_ignore_ascii_case(TOO_MANY_SUBSCRIPTIONS) {
+            self.rejections.send_modify(|count| *count += 1);
+        }
         match parse(text) {
             Some(("Publish", subject)) => {
                 // Without a request in progress there are no receivers.
@@ -54,6 +63,10 @@ impl Violations {
     /// Returns a receiver of the subjects to which publishing is denied from now on.
     pub(super) fn denied_publishes(&self) -> broadcast::Receiver<String> {
         self.publishes.subscribe()
+    }
+
+    pub(super) fn rejected_subscriptions(&self) -> watch::Receiver<usize> {
+        self.rejections.subscribe()
     }
 
     pub(super) async fn wait_denied_subscription(&self, subject: &str) {

@@ -39,19 +39,19 @@ pub fn plan_restore<'a>(
     options: &'a RestoreOptions,
 ) -> BoxFuture<'a, Result<(StreamBackup, RestorePlan)>> {
     Box::pin(async move {
+        let backup = StreamBackup::open(directory).await?;
+        let target = TargetAccount::fetch(connection).await?;
         let planning = async {
-            let backup = StreamBackup::open(directory).await?;
-            let target = TargetAccount::fetch(connection).await?;
             let mut plan = plan_stream(&target, &backup, options).await?;
             check_target(&target, &backup, options, &mut plan).await?;
-            Ok::<_, BackupError>((backup, plan))
+            Ok::<_, BackupError>(plan)
         };
         // Listening for publishers takes about as long as the plan of a small or distant stream.
         let (planned, published) = tokio::join!(
             Box::pin(planning),
             detect_publisher_of_backup(connection, directory)
         );
-        let (backup, mut plan) = planned?;
+        let mut plan = planned?;
         if plan.sends_messages() {
             plan.warn_about_publisher(published.as_deref());
         }

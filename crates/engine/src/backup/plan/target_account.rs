@@ -64,10 +64,12 @@ impl TargetAccount {
     async fn fetch_after(connection: &Connection, loading: AccountLoading) -> Result<Self> {
         let failed = || BackupError::request("reading the streams and limits of the account");
         let totals = connection.wait_account_totals().await.map_err(failed())?;
-        let (streams, ()) = tokio::join!(
+        let (streams, room, ()) = tokio::join!(
             connection.list_streams(|_| true),
+            connection.check_room_for_restore(),
             connection.learn_topology(connection.request_timeout())
         );
+        room.map_err(BackupError::request("preparing the restore"))?;
         let streams = streams.map_err(failed())?;
         Ok(Self {
             subjects: SubjectIndex::of(&streams.infos),

@@ -120,6 +120,7 @@ pub(super) fn restore_into<'a>(
         if let Some(warning) = &plan.warning {
             progress.note(&format!("warning: {}: {warning}", plan.stream));
         }
+        let _seat = connection.admit_restore().await;
         let began = Instant::now();
         let locking = format!("locking the name {}", plan.stream);
         let lock = connection.lock_name(&plan.stream).await;
