@@ -2,20 +2,20 @@
 //!
 //! The announcement has the whole response, and reaches a subscriber across leaf connections too. A server closes a leaf connection
 //! on a message above `max_payload`, such as the announcement of a long list (measured on 2.15.1). So an account with leaf
-//! connections gets no subscription.
+//! connections gets no subscription, and loses it as soon as `leaf_watch` finds one.
 
 use std::pin::pin;
-use std::time::Duration;
 
 use async_nats::Subscriber;
 use futures_util::StreamExt as _;
-use lifeboat_wait::pause_for;
+use semver::Version;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::connection::Connection;
 use super::error::RequestError;
-use super::gather::Broadcast;
+use super::leaf_watch::{Alert, KnownServers, LeafWatch};
+use super::login::Login;
 use super::successor::limit_reconnects;
 use super::versions::SERVER_PING;
 use lifeboat_archive::internal::model::accident::{Client, Operation, Request};
@@ -24,10 +24,7 @@ use lifeboat_archive::internal::model::{Retention, parse_time_ns};
 pub(super) const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 /// The announcements that can wait for the reader. The client drops further ones.
 const MAX_WAITING: usize = 1024;
-const LEAF_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// How long further servers can need to respond after the first one.
-const LEAF_CHECK_LINGER: Duration = Duration::from_millis(250);
-/// The most characters of a text about a client. A longer user can be a token.
+/// The most characters of a text about a client.
 const MAX_TEXT: usize = 64;
 
 /// A request that has succeeded.
@@ -68,9 +65,23 @@ impl From<RequestError> for Deafness {
     }
 }
 
+impl From<Alert> for Deafness {
+    fn from(alert: Alert) -> Self {
+        match alert {
+            Alert::Leaves => Self::Leaves,
+            Alert::Failed(error) => error.into(),
+        }
+    }
+}
+
+/// The fields that are read of every announcement.
 #[derive(Deserialize)]
 struct Heading {
     subject: String,
+    /// The server that has answered the request.
+    #[serde(default)]
+    server: String,
+    domain: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -79,14 +90,67 @@ struct Audit {
     timestamp: String,
     response: String,
     #[serde(default)]
-    client: Client,
+    client: Sender,
+}
+
+/// The client of a request, as its server describes it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Sender {
+    /// A name, a public key or a token.
+    user: Option<String>,
+    /// The name in the user's JWT.
+    name_tag: Option<String>,
+    name: Option<String>,
+    host: Option<String>,
+    server: String,
+}
+
+/// What shows that the `user` of a client is no token.
+#[derive(Default)]
+struct UserEvidence {
+    servers: KnownServers,
+    /// The name with which this process logs in.
+    own_user: Option<String>,
+}
+
+impl UserEvidence {
+    fn user_of(&self, sender: &Sender) -> Option<String> {
+        if let Some(name) = sender.name_tag.as_ref().filter(|name| !name.is_empty()) {
+            return Some(name.clone());
+        }
+        let user = sender.user.as_ref().filter(|user| *user != "[REDACTED]")?;
+        let version = self.servers.version_of(&sender.server);
+        let is_no_token = version.is_some_and(|version| redacts_tokens(&version))
+            || self.own_user.as_ref() == Some(user)
+            || nkeys::KeyPair::from_public_key(user).is_ok();
+        is_no_token.then(|| user.clone())
+    }
+
+    fn describe(&self, sender: &Sender) -> Client {
+        Client {
+            user: self.user_of(sender).as_deref().and_then(make_printable),
+            name: sender.name.as_deref().and_then(make_printable),
+            host: sender.host.as_deref().and_then(make_printable),
+        }
+    }
+}
+
+/// Other servers name the token of a client as its user (`getRawAuthUser` in `client.go`).
+fn redacts_tokens(version: &Version) -> bool {
+    *version >= Version::new(2, 11, 2)
+        || (Version::new(2, 10, 28)..Version::new(2, 10, u64::MAX)).contains(version)
 }
 
 impl Announcement {
     /// Returns nothing for the other requests, most of which only read.
     pub(super) fn parse(payload: &[u8]) -> Option<Self> {
-        let Heading { subject } = serde_json::from_slice(payload).ok()?;
-        let call: Vec<_> = subject.split_once(".API.")?.1.split('.').collect();
+        let heading = serde_json::from_slice(payload).ok()?;
+        Self::parse_rest(&heading, payload, &UserEvidence::default())
+    }
+
+    fn parse_rest(heading: &Heading, payload: &[u8], evidence: &UserEvidence) -> Option<Self> {
+        let call: Vec<_> = heading.subject.split_once(".API.")?.1.split('.').collect();
         let (stream, mut operation) = match call[..] {
             ["STREAM", "PURGE", stream] => (stream, Operation::Purge { messages: 0 }),
             ["STREAM", "MSG", "DELETE", stream] => {
@@ -114,52 +178,54 @@ impl Announcement {
                 stream: stream.to_owned(),
                 time_ns: parse_time_ns(&audit.timestamp)?,
                 operation,
-                client: make_printable(audit.client),
+                client: evidence.describe(&audit.client),
             },
             limits,
         })
     }
 }
 
-fn make_printable(client: Client) -> Client {
-    let shorten = |text: String| {
-        let letters = text.chars().filter(|letter| !letter.is_control());
-        Some(letters.take(MAX_TEXT).collect::<String>()).filter(|text| !text.is_empty())
-    };
-    let user = client
-        .user
-        .filter(|user| user.len() <= MAX_TEXT && user != "[REDACTED]");
-    Client {
-        user: user.and_then(shorten),
-        name: client.name.and_then(shorten),
-        host: client.host.and_then(shorten),
-    }
+fn make_printable(text: &str) -> Option<String> {
+    let letters = text.chars().filter(|letter| !letter.is_control());
+    Some(letters.take(MAX_TEXT).collect::<String>()).filter(|text| !text.is_empty())
 }
 
 /// A subscription on a connection of its own, because a server drops a client that can't keep up.
 pub struct RequestFeed {
     connection: Connection,
     messages: Subscriber,
+    leaves: LeafWatch,
+    evidence: UserEvidence,
 }
 
 impl RequestFeed {
     /// Passes each announcement to `record`, until that is no longer possible.
     pub async fn run(mut self, record: impl Fn(Announcement)) -> Deafness {
-        // Older servers name the token of a client as its user (measured on 2.10.26).
-        let hides_users = self.connection.settings().uses_token();
+        let evidence = &self.evidence;
+        let own_domain = self.connection.client().server_info().domain;
         let mut denial = pin!(self.connection.violations().wait_denied_subscription(AUDIT));
-        let mut leaves = pin!(self.connection.watch_leaves());
+        let mut leaves = pin!(self.leaves.run(&evidence.servers));
         loop {
             let message = tokio::select! {
-                message = self.messages.next() => message,
+                biased;
                 () = &mut denial => return Deafness::Denied,
-                deafness = &mut leaves => return deafness,
+                alert = &mut leaves => return alert.into(),
+                message = self.messages.next() => message,
             };
             let Some(message) = message else {
                 return RequestError::disconnected(AUDIT)("the subscription ended").into();
             };
-            if let Some(mut announcement) = Announcement::parse(&message.payload) {
-                announcement.request.client.user.take_if(|_| hides_users);
+            let Ok(heading) = serde_json::from_slice::<Heading>(&message.payload) else {
+                continue;
+            };
+            if heading.domain != own_domain {
+                return Deafness::Leaves;
+            }
+            // A leaf node that has just connected can have its own ORDERS, even without a domain.
+            if evidence.servers.version_of(&heading.server).is_some()
+                && let Some(announcement) =
+                    Announcement::parse_rest(&heading, &message.payload, evidence)
+            {
                 record(announcement);
             }
         }
@@ -175,53 +241,48 @@ impl Connection {
         if !self.is_direct() {
             return Err(Deafness::OtherDomain);
         }
-        self.check_leaves().await?;
         let settings = self.settings();
         let options = settings.options().await?.subscription_capacity(MAX_WAITING);
         let addresses = settings.addresses()?;
         let options = limit_reconnects(options, addresses.len());
         let connection = Self::open_at(settings, &addresses, options).await?;
-        let messages = connection.client().subscribe(AUDIT).await;
-        let messages = messages.map_err(RequestError::disconnected(AUDIT))?;
+
+        let mut evidence = UserEvidence::default();
+        if let Login::Password { user, .. } = settings.effective_login() {
+            evidence.own_user = Some(user);
+        }
+        let leaves = LeafWatch::start(&connection, &evidence.servers).await?;
+        let messages = connection.subscribe(AUDIT).await?;
         let flushed = connection.client().flush().await;
         flushed.map_err(RequestError::disconnected(AUDIT))?;
         Ok(RequestFeed {
             connection,
             messages,
+            leaves,
+            evidence,
         })
     }
+}
 
-    /// Also ends if the servers no longer respond, so that the caller tries again with current credentials.
-    async fn watch_leaves(&self) -> Deafness {
-        loop {
-            pause_for(LEAF_CHECK_INTERVAL).await;
-            if let Err(deafness) = self.check_leaves().await {
-                return deafness;
-            }
-        }
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    async fn check_leaves(&self) -> Result<(), Deafness> {
-        let mut broadcast = Broadcast::new(
-            SERVER_PING,
-            &json!({ "include_unused": true }),
-            self.request_timeout(),
-        );
-        if !self.is_standalone() {
-            broadcast.linger = LEAF_CHECK_LINGER;
-        }
-        let has_leaves = |payload: &[u8]| {
-            let response: Value = serde_json::from_slice(payload).ok()?;
-            let mut accounts = response["data"]["account_statz"].as_array()?.iter();
-            Some(accounts.any(|account| account["leafnodes"].as_u64() > Some(0)))
-        };
-        let servers = self.gather(broadcast, has_leaves, |_| true).await?;
-        if servers.is_empty() {
-            Err(RequestError::timed_out(SERVER_PING, self.request_timeout()).into())
-        } else if servers.contains(&true) {
-            Err(Deafness::Leaves)
-        } else {
-            Ok(())
+    #[test]
+    fn only_later_patches_redact_tokens() {
+        for (version, redacts) in [
+            ("2.10.27", false),
+            ("2.10.28", true),
+            ("2.11.0-RC.1", false),
+            ("2.11.1", false),
+            ("2.11.2", true),
+            ("2.15.1", true),
+        ] {
+            assert_eq!(
+                redacts_tokens(&version.parse().unwrap()),
+                redacts,
+                "{version}"
+            );
         }
     }
 }

@@ -21,6 +21,7 @@ mod inventory;
 mod jwt;
 mod leader;
 mod leaf_link;
+mod leaf_watch;
 mod listing;
 mod liveness;
 mod login;

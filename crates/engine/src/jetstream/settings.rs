@@ -168,14 +168,6 @@ impl ConnectSettings {
         self.servers.iter().map(parse).collect()
     }
 
-    /// Whether the client logs in with a token, so that others can too.
-    pub(super) fn uses_token(&self) -> bool {
-        let addresses = self.parse_addresses().unwrap_or_default();
-        matches!(self.login, Login::Token(_))
-            || self.additional_token().is_some()
-            || matches!(Login::in_addresses(&addresses), Ok(Login::Token(_)))
-    }
-
     pub(super) async fn options(&self) -> Result<ConnectOptions> {
         let addresses = self.parse_addresses()?;
         let mut options = ConnectOptions::new()
