@@ -169,6 +169,11 @@ impl ConnectSettings {
     }
 
     pub(super) async fn options(&self) -> Result<ConnectOptions> {
+        self.options_for(&[]).await
+    }
+
+    /// Returns the options for a pool that has announced addresses beside the configured ones.
+    pub(super) async fn options_for(&self, pool: &[ServerAddr]) -> Result<ConnectOptions> {
         let addresses = self.parse_addresses()?;
         let mut options = ConnectOptions::new()
             .name("lifeboat")
@@ -189,7 +194,7 @@ impl ConnectSettings {
             options = options.custom_inbox_prefix(self.inbox_prefix());
         }
         let options = async {
-            let mut options = self.tls.apply(options, &addresses)?;
+            let mut options = self.tls.apply(options, &addresses, pool)?;
             if matches!(self.login, Login::None) {
                 return Login::in_addresses(&addresses)?.apply(options).await;
             }

@@ -52,24 +52,33 @@ impl Succession {
         Box::pin(async move { open_limited(&settings, &addresses?, earlier).await })
     }
 
+    /// Keeps the addresses that a server announces now. It withdraws them when it loses its routes, and they are needed then.
+    pub fn remember(&mut self, connection: &Connection) {
+        let configured = connection.settings().addresses().unwrap_or_default();
+        // Servers only announce the addresses of their client port.
+        if configured.iter().any(ServerAddr::is_websocket) {
+            return;
+        }
+        let scheme = configured.first().map_or("nats", ServerAddr::scheme);
+        let urls = connection.client().server_info().connect_urls;
+        for address in urls
+            .iter()
+            .flat_map(|url| format!("{scheme}://{url}").parse())
+        {
+            self.announced.retain(|known| *known != address);
+            self.announced.insert(0, address);
+        }
+        self.announced.truncate(MAX_ANNOUNCED);
+    }
+
     fn next_addresses(
         &mut self,
         settings: &ConnectSettings,
         earlier: Option<&Connection>,
     ) -> Result<Vec<ServerAddr>> {
         let mut addresses = settings.addresses()?;
-        // Servers only announce the addresses of their client port.
-        if let Some(earlier) = earlier.filter(|_| !addresses.iter().any(ServerAddr::is_websocket)) {
-            let urls = earlier.client().server_info().connect_urls;
-            let scheme = addresses.first().map_or("nats", ServerAddr::scheme);
-            for address in urls
-                .iter()
-                .flat_map(|url| format!("{scheme}://{url}").parse())
-            {
-                self.announced.retain(|known| *known != address);
-                self.announced.insert(0, address);
-            }
-            self.announced.truncate(MAX_ANNOUNCED);
+        if let Some(earlier) = earlier {
+            self.remember(earlier);
         }
         let mut others = self.announced.clone();
         others.retain(|address| !addresses.contains(address));
@@ -124,7 +133,10 @@ async fn open_limited(
     earlier: Option<Connection>,
 ) -> Result<Connection> {
     let options = limit_reconnects(
-        settings.options().await?.retain_servers_order(),
+        settings
+            .options_for(addresses)
+            .await?
+            .retain_servers_order(),
         addresses.len(),
     );
     let connection = Connection::open_at(settings, addresses, options).await?;

@@ -66,8 +66,9 @@ impl Tls {
         &self,
         mut options: ConnectOptions,
         addresses: &[ServerAddr],
+        pool: &[ServerAddr],
     ) -> Result<ConnectOptions, String> {
-        let config = self.client_config()?;
+        let config = self.client_config(Aliases::new(addresses, pool))?;
         if self.handshake_first {
             options = options.tls_first();
         }
@@ -98,22 +99,22 @@ impl Tls {
         self.required || self.handshake_first || self.ca.is_some() || self.client.is_some()
     }
 
-    pub(super) fn client_config(&self) -> Result<ClientConfig, String> {
+    pub(super) fn client_config(&self, aliases: Aliases) -> Result<ClientConfig, String> {
         // A program that has installed a provider, for example for FIPS, expects it to be used.
         let provider = CryptoProvider::get_default().cloned();
         let provider = provider.unwrap_or_else(|| Arc::new(ring_provider()));
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?;
-        let builder = match &self.ca {
-            Some(path) => builder.with_root_certificates(read_roots(path)?),
-            None => builder
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(SystemVerifier {
-                    provider,
-                    verifier: OnceLock::new(),
-                })),
+        let verifier = match &self.ca {
+            Some(path) => OnceLock::from(build_verifier(read_roots(path)?, &provider)),
+            None => OnceLock::new(),
         };
+        let builder = (builder.dangerous()).with_custom_certificate_verifier(Arc::new(Verifier {
+            provider,
+            verifier,
+            aliases,
+        }));
         let Some((certificate, key)) = &self.client else {
             return Ok(builder.with_no_client_auth());
         };
@@ -181,16 +182,57 @@ fn read_roots(path: &Path) -> Result<RootCertStore, String> {
     Ok(roots)
 }
 
-/// Verifies servers with the system's certificates. It reads them at the first handshake, so that connections
-/// without TLS do not depend on them.
+/// The IP addresses that a cluster has announced, and the configured host names for which they stand. The client library
+/// knows that only of the addresses that it has discovered itself.
+#[derive(Debug, Default)]
+pub(super) struct Aliases {
+    announced: Vec<ServerName<'static>>,
+    host_names: Vec<ServerName<'static>>,
+}
+
+impl Aliases {
+    fn new(configured: &[ServerAddr], pool: &[ServerAddr]) -> Self {
+        let name_of = |address: &ServerAddr| ServerName::try_from(address.host().to_owned()).ok();
+        let announced = pool
+            .iter()
+            .filter(|address| is_ip_address(address) && !configured.contains(address));
+        let named = configured.iter().filter(|address| !is_ip_address(address));
+        Self {
+            announced: announced.filter_map(name_of).collect(),
+            host_names: named.filter_map(name_of).collect(),
+        }
+    }
+
+    /// Returns the other names for which the certificate of a server may be issued.
+    fn of(&self, name: &ServerName<'_>) -> &[ServerName<'static>] {
+        if self.announced.contains(&name.to_owned()) {
+            &self.host_names
+        } else {
+            &[]
+        }
+    }
+}
+
+fn build_verifier(
+    roots: RootCertStore,
+    provider: &Arc<CryptoProvider>,
+) -> Option<Arc<WebPkiServerVerifier>> {
+    let builder =
+        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider));
+    builder.build().ok()
+}
+
+/// Verifies servers with the given certificates, or else with the system's. It reads those at the first handshake, so that
+/// connections without TLS do not depend on them.
 #[derive(Debug)]
-struct SystemVerifier {
+struct Verifier {
+    aliases: Aliases,
     provider: Arc<CryptoProvider>,
     /// `None` if the system has no certificates.
     verifier: OnceLock<Option<Arc<WebPkiServerVerifier>>>,
 }
 
-impl ServerCertVerifier for SystemVerifier {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -202,12 +244,16 @@ impl ServerCertVerifier for SystemVerifier {
         let verifier = self.verifier.get_or_init(|| {
             let mut roots = RootCertStore::empty();
             roots.add_parsable_certificates(load_native_certs().certs);
-            let provider = Arc::clone(&self.provider);
-            let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
-            builder.build().ok()
+            build_verifier(roots, &self.provider)
         });
         let verifier = verifier.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        verifier.verify_server_cert(certificate, intermediates, name, ocsp_response, now)
+        let verify = |name: &ServerName<'_>| {
+            verifier.verify_server_cert(certificate, intermediates, name, ocsp_response, now)
+        };
+        verify(name).or_else(|error| {
+            let mut aliases = self.aliases.of(name).iter();
+            aliases.find_map(|alias| verify(alias).ok()).ok_or(error)
+        })
     }
 
     fn verify_tls12_signature(
@@ -233,5 +279,30 @@ impl ServerCertVerifier for SystemVerifier {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         let algorithms = &self.provider.signature_verification_algorithms;
         algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_announced_ip_addresses_stand_for_the_configured_names() {
+        let pool = [
+            "nats.example",
+            "10.0.0.1",
+            "10.0.0.2",
+            "[fd00::2]",
+            "other.example",
+        ];
+        let pool = pool.map(|address| address.parse::<ServerAddr>().unwrap());
+        let aliases = Aliases::new(&pool[..2], &pool);
+        let of = |name: &'static str| aliases.of(&name.try_into().unwrap()).to_vec();
+        for name in ["10.0.0.2", "fd00::2"] {
+            assert_eq!(of(name), ["nats.example".try_into().unwrap()], "{name}");
+        }
+        for name in ["10.0.0.1", "10.0.0.3", "other.example"] {
+            assert_eq!(of(name), [], "{name}");
+        }
     }
 }

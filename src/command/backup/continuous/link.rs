@@ -70,6 +70,7 @@ impl<'a> Link<'a> {
         connect::report_ignored_proxy();
         let mut succession = Succession::default();
         let connection = succession.open(&connect::settings(connect)?, None).await?;
+        succession.remember(&connection);
         Ok(Self {
             connect,
             names,
@@ -102,6 +103,7 @@ impl<'a> Link<'a> {
         failed: impl Fn(Failure) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         loop {
+            self.succession.remember(&self.connection);
             let opened = self.end_opening().await;
             if self.connection.is_connected() {
                 (self.idle_since, self.pause, self.spare) = (Instant::now(), FIRST_PAUSE, None);

@@ -11,6 +11,7 @@ use tokio_rustls::TlsConnector;
 
 use super::frames::{Frame, Socket};
 use crate::jetstream::settings::ConnectSettings;
+use crate::jetstream::tls::Aliases;
 
 /// Connects to an address, without a login. It has to be the server `own` or one of its cluster: behind another one,
 /// responses could cross a leaf connection.
@@ -45,7 +46,10 @@ pub(super) async fn greet(
 }
 
 async fn start_tls(settings: &ConnectSettings, host: &str, plain: Socket) -> io::Result<Socket> {
-    let config = settings.tls.client_config().map_err(io::Error::other)?;
+    let config = settings
+        .tls
+        .client_config(Aliases::default())
+        .map_err(io::Error::other)?;
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     let connector = TlsConnector::from(Arc::new(config));
     Ok(Socket::new(connector.connect(name, plain.transport).await?))
