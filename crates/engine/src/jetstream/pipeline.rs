@@ -2,6 +2,10 @@
 //!
 //! The window has two bounds. The number of requests follows the measured round trip: as many as the server can answer in that time.
 //! The bytes are those that any link carries before a server gives up on its client.
+//!
+//! A server queues 10,000 API requests, and drops those of all clients when there are more. So the pipelines of a process also
+//! share one bound. None waits for it, because the caller of another one may be waiting for this one: each can always send a
+//! single request.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -11,6 +15,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::sync::Semaphore;
 
 use super::connection::Connection;
 use super::size_bounds::ITEMS_PER_PAGE;
@@ -19,6 +24,9 @@ use super::transfers::{MAX_REQUESTS, MIN_IN_FLIGHT};
 
 /// The usual size of the description of a stream or a consumer.
 const DESCRIPTION_BYTES: u64 = 2 << 10;
+
+/// The requests that all pipelines have in flight, apart from one of each.
+static SHARED_REQUESTS: Semaphore = Semaphore::const_new(2 * MAX_REQUESTS);
 
 /// What a request costs the server.
 #[derive(Debug, Clone, Copy)]
@@ -48,6 +56,8 @@ impl Load {
 /// Requests that start in the order in which they were added, as soon as the window has room. Dropping it cancels them.
 pub(crate) struct Pipeline<'a, T> {
     max_requests: usize,
+    /// The bound that it shares with other pipelines.
+    shared: Option<&'a Semaphore>,
     waiting: VecDeque<WaitingRequest<'a, T>>,
     /// The bytes of each started request, by its number, until the caller has taken its result.
     window: BTreeMap<u64, u64>,
@@ -107,7 +117,10 @@ impl Connection {
     }
 
     pub(crate) fn pipeline<'a, T: Send + 'a>(&self, load: Load) -> Pipeline<'a, T> {
-        Pipeline::new(self.window(load))
+        Pipeline {
+            shared: Some(&SHARED_REQUESTS),
+            ..Pipeline::new(self.window(load))
+        }
     }
 
     /// Starts requests that each describe a stream or a consumer.
@@ -127,6 +140,7 @@ impl<'a, T: Send + 'a> Pipeline<'a, T> {
     pub(crate) fn new(max_requests: usize) -> Self {
         Self {
             max_requests,
+            shared: None,
             waiting: VecDeque::new(),
             window: BTreeMap::new(),
             bytes: 0,
@@ -221,8 +235,14 @@ impl<'a, T: Send + 'a> Pipeline<'a, T> {
             .waiting
             .front()
             .is_some_and(|next| self.fits(next.bytes))
-            && let Some(WaitingRequest { bytes, mut future }) = self.waiting.pop_front()
         {
+            let shared = self.shared.filter(|_| !self.running.is_empty());
+            let Ok(permit) = shared.map(Semaphore::try_acquire).transpose() else {
+                return;
+            };
+            let Some(WaitingRequest { bytes, mut future }) = self.waiting.pop_front() else {
+                return;
+            };
             let number = self.started;
             self.started += 1;
             self.window.insert(number, bytes);
@@ -235,6 +255,7 @@ impl<'a, T: Send + 'a> Pipeline<'a, T> {
                     Some(result) => result,
                     None => future.await,
                 };
+                drop(permit);
                 Response { number, result }
             }));
         }
@@ -284,6 +305,31 @@ mod tests {
             assert_eq!(pipeline.next().now_or_never(), None);
             assert_eq!(*started.lock(), Vec::from_iter(0..expected));
         }
+    }
+
+    #[test]
+    fn pipelines_share_a_bound_and_none_waits_for_another() {
+        let (shared, started) = (Semaphore::new(3), [Mutex::default(), Mutex::default()]);
+        let sharing = || Pipeline {
+            shared: Some(&shared),
+            ..Pipeline::new(10)
+        };
+        let (mut idle, mut busy) = (sharing(), sharing());
+        let _unanswered = fill(&mut idle, &[1; 9], &started[0]);
+        let mut responders = fill(&mut busy, &[1; 9], &started[1]);
+        assert_eq!(
+            started.each_ref().map(|numbers| numbers.lock().len()),
+            [4, 1]
+        );
+
+        responders[0] = None;
+        assert_eq!(busy.next().now_or_never(), Some(Some(0)));
+        assert_eq!(busy.next().now_or_never(), None);
+        assert_eq!(started[1].lock().len(), 2);
+
+        drop(idle);
+        assert_eq!(busy.next().now_or_never(), None);
+        assert_eq!(started[1].lock().len(), 5);
     }
 
     #[test]

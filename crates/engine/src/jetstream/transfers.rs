@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::seats::Seat;
 
-/// The most requests that a pipeline has in flight. Servers queue 10,000 for all clients.
+/// The most requests that a pipeline has in flight.
 pub(super) const MAX_REQUESTS: usize = 512;
 /// The bytes that may be in flight on any link. They take 3.4 seconds at 10 Mbit/s.
 pub(super) const MIN_IN_FLIGHT: u64 = 4 << 20;
