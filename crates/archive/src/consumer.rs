@@ -240,8 +240,9 @@ impl ConsumerMemory {
     }
 }
 
-/// Whether this is a valid name for a stream or a consumer (ADR-6).
+/// Whether this is a valid name for a stream or a consumer. Servers accept more than ADR-6, such as a no-break space or a
+/// control character (`isValidAssetName` in `jetstream.go`). No file can have a zero byte in its name.
 pub fn is_valid_name(name: &str) -> bool {
-    let forbidden = |c: char| c.is_whitespace() || c.is_control() || ".*>/\\".contains(c);
+    let forbidden = |c: char| c.is_ascii_whitespace() || ".*>/\\\0".contains(c);
     !name.is_empty() && name.len() <= 255 && !name.contains(forbidden)
 }

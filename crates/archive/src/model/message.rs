@@ -72,7 +72,7 @@ pub(crate) fn header_value<'a>(headers: &'a [u8], name: &str) -> Option<&'a str>
     let lines = std::str::from_utf8(headers).ok()?.lines();
     let mut pairs = lines.filter_map(|line| line.split_once(':'));
     let value = pairs.find(|(key, _)| key.eq_ignore_ascii_case(name));
-    value.map(|(_, value)| value.trim())
+    value.map(|(_, value)| value.trim_ascii())
 }
 
 #[cfg(test)]

@@ -298,11 +298,11 @@ fn source_of(message: &StoredMessage) -> Option<(String, u64)> {
     let headers = String::from_utf8_lossy(&message.headers);
     let mut lines = headers.lines().filter_map(|line| line.split_once(':'));
     let (_, value) = lines.find(|(name, _)| name.eq_ignore_ascii_case(SOURCE_HEADER))?;
-    let fields: Vec<&str> = value.split_whitespace().collect();
+    let fields: Vec<&str> = value.split_ascii_whitespace().collect();
     let (upstream, sequence) = (*fields.first()?, fields.get(1)?.parse().ok()?);
     let filter_and_transform = fields.get(2..4).unwrap_or_default().join(" ");
     let source = format!("{upstream} {filter_and_transform}");
-    Some((source.trim_end().to_owned(), sequence))
+    Some((source.trim_ascii_end().to_owned(), sequence))
 }
 
 #[cfg(test)]

@@ -165,7 +165,7 @@ fn parse_plain_headers(block: &[u8]) -> Option<Vec<(String, String)>> {
     let fields = lines.filter_map(|line| line.split_once(':'));
     Some(
         fields
-            .map(|(name, value)| (name.to_owned(), value.trim().to_owned()))
+            .map(|(name, value)| (name.to_owned(), value.trim_ascii().to_owned()))
             .collect(),
     )
 }
