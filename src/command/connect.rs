@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::env;
+use std::sync::Once;
 
 use super::Failure;
 use super::output::report_notes;
@@ -177,13 +178,29 @@ fn context_settings(connect: &Connect, has_servers: bool) -> Result<ConnectSetti
     }
     Ok(match (context, selected_context()) {
         (Some(name), _) => read_context(&name)?,
-        // An invalid selected context does not matter if the user names the servers.
-        (None, Some(name)) => match read_context(&name) {
-            Err(_) if has_servers => ConnectSettings::default(),
-            read => read?,
-        },
+        (None, Some(name)) => selected_settings(&name, has_servers)?,
         (None, None) => ConnectSettings::default(),
     })
+}
+
+/// An invalid selected context is no obstacle if the user names the servers. But its login may be missed then.
+fn selected_settings(name: &str, has_servers: bool) -> Result<ConnectSettings, Failure> {
+    static NOTE: Once = Once::new();
+    let reason = match read_context(name) {
+        Ok(settings) => return Ok(settings),
+        Err(error) => error.reason,
+    };
+    let remedy = "choose another with `nats context select`, or pass --context or --no-context";
+    if !has_servers {
+        let text = format!("the selected nats context {name} can't be used: {reason}; {remedy}");
+        return Err(usage_error(text));
+    }
+    NOTE.call_once(|| {
+        report_notes(&[format!(
+            "the selected nats context {name} is ignored, with its login: {reason}"
+        )])
+    });
+    Ok(ConnectSettings::default())
 }
 
 /// Overrides the login of the context. Like the `nats` CLI, it sends a token together with a key, wherever each

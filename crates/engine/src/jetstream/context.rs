@@ -11,6 +11,7 @@ use lifeboat_archive::internal::model::decode_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use super::context_keys::check_keys;
 use super::login::{KeyFile, Login};
 use super::settings::ConnectSettings;
 use super::tls::Tls;
@@ -138,9 +139,14 @@ fn available(directory: Option<&Path>) -> String {
 
 impl File {
     fn parse(text: &str) -> Result<Self, String> {
-        let mut fields: Map<String, Value> =
+        let fields: Map<String, Value> =
             serde_json::from_str(text).map_err(|error| error.to_string())?;
-        fields.retain(|_, value| !value.is_null());
+        // The `nats` CLI ignores the case of keys.
+        let fields: Map<String, Value> = (fields.into_iter())
+            .filter(|(_, value)| !value.is_null())
+            .map(|(key, value)| (key.to_lowercase(), value))
+            .collect();
+        check_keys(&fields).map_err(|mistake| mistake.to_string())?;
         serde_json::from_value(Value::Object(fields.clone())).map_err(|_| {
             // The error of serde contains the value, which may be a secret.
             let is_mistyped = |(name, value): &(&String, &Value)| {

@@ -14,6 +14,7 @@ mod config_check;
 mod connection;
 mod consumer;
 mod context;
+mod context_keys;
 mod direct_get;
 mod error;
 mod gather;
