@@ -53,6 +53,7 @@ jobs:
           bin: lifeboat
           target: ${{ matrix.target }}
           build-tool: cargo
+          features: aws-lc-rs
           checksum: sha256
           token: ${{ github.token }}
 
@@ -72,7 +73,7 @@ jobs:
           persist-credentials: false
       - uses: PyO3/maturin-action@v1
         with:
-          args: --release --out dist
+          args: --release --features aws-lc-rs --out dist
           manylinux: auto
       - run: .ci/wheel "$PWD"/dist/*.whl
       - run: gh release upload "$GITHUB_REF_NAME" dist/*.whl --clobber

@@ -4,8 +4,6 @@
 
 mod tls;
 
-pub(crate) use tls::crypto_provider;
-
 use std::net::SocketAddr;
 use std::time::Duration;
 

@@ -112,9 +112,8 @@ async fn clients_can_use_tls() {
         format!("tls {{ cert_file: {certificate:?}, key_file: {key:?} }}\nallow_non_tls: true");
     let cluster = start(processes().nodes(1).extra_config(lines)).await;
     // The harness leaves the choice of a provider to the program.
-    #[expect(deprecated, reason = "the other provider takes minutes to build")]
-    let provider = async_nats::rustls::crypto::ring::default_provider();
-    provider.install_default().unwrap();
+    assert!(async_nats::rustls::crypto::CryptoProvider::get_default().is_none());
+    lifeboat_tls::install_crypto_provider();
     let options = options(cluster.credentials())
         .require_tls(true)
         .add_root_certificates(certificate);

@@ -13,7 +13,7 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 11] = [
+const CRATES: [&str; 12] = [
     "crates/archive",
     "crates/check",
     "crates/compare",
@@ -22,6 +22,7 @@ const CRATES: [&str; 11] = [
     "harness",
     "crates/kubernetes",
     "crates/repository",
+    "crates/tls",
     "crates/wait",
     "xtask",
     ".",

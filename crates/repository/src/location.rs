@@ -89,8 +89,7 @@ fn open_bucket(
         Ok(Box::new(store.map_err(|error| describe(&error))?))
     }
     // The HTTP client uses the provider of the process. One that the program has chosen stays.
-    #[expect(deprecated, reason = "the other provider takes minutes to build")]
-    let _earlier = rustls::crypto::ring::default_provider().install_default();
+    lifeboat_tls::install_crypto_provider();
     let (max_retries, retry_timeout) = if tuning.is_patient {
         PATIENT_RETRIES
     } else {

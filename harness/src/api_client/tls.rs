@@ -5,18 +5,10 @@
 
 use std::error::Error as _;
 use std::io;
-use std::sync::Arc;
 
 use async_nats::ConnectError;
-use async_nats::rustls::crypto::{CryptoProvider, ring};
 use async_nats::rustls::{ClientConfig, Error, RootCertStore};
-
-/// Returns the provider that the program has installed, or else ring.
-pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
-    let provider = CryptoProvider::get_default().cloned();
-    #[expect(deprecated, reason = "the other provider takes minutes to build")]
-    provider.unwrap_or_else(|| Arc::new(ring::default_provider()))
-}
+use lifeboat_tls::crypto_provider;
 
 pub(super) fn client_config(roots: RootCertStore) -> io::Result<ClientConfig> {
     let builder = ClientConfig::builder_with_provider(crypto_provider())

@@ -16,7 +16,6 @@ use ureq::Agent;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::server_binary::sha256;
-use crate::api_client::crypto_provider;
 
 /// The name of the binary in an archive.
 const BINARY: &str = "nats-server";
@@ -60,7 +59,7 @@ pub(super) fn download(
     let release = format!("{}/v{version}", url.trim_end_matches('/'));
     let tls = TlsConfig::builder()
         .root_certs(root_certificates())
-        .unversioned_rustls_crypto_provider(crypto_provider());
+        .unversioned_rustls_crypto_provider(lifeboat_tls::crypto_provider());
     let config = Agent::config_builder()
         .timeout_connect(Some(CONNECT_TIMEOUT))
         .timeout_per_read(Some(READ_TIMEOUT))

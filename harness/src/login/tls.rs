@@ -11,8 +11,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName}
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 
-use crate::api_client::crypto_provider;
-
 /// The names of the loopback interface, in the order in which URLs use them.
 const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
 
@@ -47,7 +45,7 @@ impl ProxyTls {
             matches!((own, name), (Ok(own), Ok(name)) if verify_server_name(&own, &name).is_ok())
         };
         let host = HOSTS.into_iter().find(is_valid_for).unwrap_or(HOSTS[0]);
-        let config = ServerConfig::builder_with_provider(crypto_provider())
+        let config = ServerConfig::builder_with_provider(lifeboat_tls::crypto_provider())
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
         Ok(Self {
@@ -62,9 +60,11 @@ impl ProxyTls {
     pub fn verify_clients(mut self, authority: &[u8]) -> io::Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authority).flatten());
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), crypto_provider());
-        let config = ServerConfig::builder_with_provider(crypto_provider())
+        let verifier = WebPkiClientVerifier::builder_with_provider(
+            Arc::new(roots),
+            lifeboat_tls::crypto_provider(),
+        );
+        let config = ServerConfig::builder_with_provider(lifeboat_tls::crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(io::Error::other)?
             .with_client_cert_verifier(verifier.build().map_err(io::Error::other)?)

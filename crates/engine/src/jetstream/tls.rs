@@ -11,9 +11,7 @@ use async_nats::rustls::client::WebPkiServerVerifier;
 use async_nats::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
 };
-use async_nats::rustls::crypto::{
-    CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use async_nats::rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use async_nats::rustls::pki_types::pem::PemObject as _;
 use async_nats::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use async_nats::rustls::{
@@ -22,6 +20,7 @@ use async_nats::rustls::{
 use async_nats::{ConnectOptions, ServerAddr};
 use lifeboat_archive::internal::files::read_settings;
 use lifeboat_archive::internal::model::decode_pem;
+use lifeboat_tls::{crypto_provider, install_crypto_provider};
 use rustls_native_certs::load_native_certs;
 
 /// Causes and remedies by the name of an error of webpki. rustls exposes most of these errors only as text.
@@ -85,7 +84,7 @@ impl Tls {
             // With a given configuration, the client library reads the system's certificates, and fails if one is
             // unreadable. Only its own configuration avoids that, and it needs a default provider.
             Some(ca) if !load_native_certs().errors.is_empty() => {
-                let _is_first = ring_provider().install_default();
+                install_crypto_provider();
                 if let Some((certificate, key)) = self.client.clone() {
                     options = options.add_client_certificate(certificate, key);
                 }
@@ -100,9 +99,7 @@ impl Tls {
     }
 
     pub(super) fn client_config(&self, aliases: Aliases) -> Result<ClientConfig, String> {
-        // A program that has installed a provider, for example for FIPS, expects it to be used.
-        let provider = CryptoProvider::get_default().cloned();
-        let provider = provider.unwrap_or_else(|| Arc::new(ring_provider()));
+        let provider = crypto_provider();
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?;
@@ -131,11 +128,6 @@ impl Tls {
 
 fn is_ip_address(address: &ServerAddr) -> bool {
     address.host().parse::<IpAddr>().is_ok()
-}
-
-#[expect(deprecated, reason = "the other provider takes minutes to build")]
-fn ring_provider() -> CryptoProvider {
-    ring::default_provider()
 }
 
 /// Returns the cause and the remedy if the text of an error is about a rejected certificate.

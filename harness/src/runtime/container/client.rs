@@ -4,7 +4,6 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
-use async_nats::rustls::crypto::ring;
 use testcontainers::bollard::Docker;
 use testcontainers::core::client::docker_client_instance;
 
@@ -18,8 +17,7 @@ pub(super) async fn docker_client() -> Result<Docker, Box<dyn Error + Send + Syn
         }
         // bollard accepts no TLS configuration, and panics if rustls has no default crypto provider. A provider that
         // the program has installed stays in place.
-        #[expect(deprecated, reason = "the other provider takes minutes to build")]
-        let _is_first = ring::default_provider().install_default();
+        lifeboat_tls::install_crypto_provider();
     }
     Ok(docker_client_instance().await?)
 }
