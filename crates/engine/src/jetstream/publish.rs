@@ -37,6 +37,38 @@ pub struct Acknowledgement {
     pub domain: Option<String>,
 }
 
+impl Acknowledgement {
+    pub(super) fn decode(subject: &str, response: &[u8]) -> Result<Self> {
+        let text = replace_go_escapes(&String::from_utf8_lossy(response));
+        decode(subject, text.as_bytes())
+    }
+}
+
+/// A server quotes the name of the stream as Go does (`pubAck` in `stream.go`), so a control character becomes `\x1b`, which
+/// is no JSON. This replaces the escapes that JSON lacks.
+fn replace_go_escapes(text: &str) -> String {
+    let (mut json, mut rest) = (String::new(), text);
+    while let Some((before, escape)) = rest.split_once('\\') {
+        let (replacement, length) = match escape.bytes().next() {
+            Some(b'x') => (String::from("\\u00"), 1),
+            Some(b'a') => (String::from("\\u0007"), 1),
+            Some(b'v') => (String::from("\\u000b"), 1),
+            Some(b'\\') => (String::from("\\\\"), 1),
+            Some(b'U') if let Some(character) = escape.get(1..9).and_then(character_of) => {
+                (character.to_string(), 9)
+            }
+            Some(_) | None => (String::from("\\"), 0),
+        };
+        json.extend([before, &replacement]);
+        rest = &escape[length..];
+    }
+    json + rest
+}
+
+fn character_of(hexadecimal: &str) -> Option<char> {
+    char::from_u32(u32::from_str_radix(hexadecimal, 16).ok()?)
+}
+
 impl Connection {
     /// Publishes a message and waits for the acknowledgement of the stream that has its subject.
     ///
@@ -52,7 +84,7 @@ impl Connection {
         let response = self
             .request(&message.subject, Some(headers), payload, within)
             .await?;
-        decode(&message.subject, &response)
+        Acknowledgement::decode(&message.subject, &response)
     }
 
     /// Sends the messages of an atomic batch that precede its commit. They need the headers of the batch.
@@ -70,7 +102,7 @@ impl Connection {
             .request(subject, headers, first.payload.clone(), within)
             .await?;
         if !response.is_empty() {
-            decode::<Acknowledgement>(subject, &response)?;
+            Acknowledgement::decode(subject, &response)?;
             return Err(RequestError::unreadable(subject)(
                 "the server has no atomic batches",
             ));
@@ -116,4 +148,16 @@ pub(super) fn header_block<'a>(headers: impl Iterator<Item = (&'a str, &'a str)>
         block.extend([name, ": ", value, "\r\n"]);
     }
     Bytes::from(block + "\r\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn acknowledgement_can_have_the_escapes_of_go() {
+        let response = br#"{"stream":"\x1b\a\v\b\u00a0\U000e0001\"\\x", "seq":7}"#;
+        let stream = Acknowledgement::decode("", response).unwrap().stream;
+        assert_eq!(stream, "\x1b\x07\x0b\x08\u{a0}\u{e0001}\"\\x");
+    }
 }

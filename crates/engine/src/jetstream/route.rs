@@ -12,7 +12,6 @@ use super::error::{RequestError, Result};
 use super::pipeline::{Load, Pipeline};
 use super::publish::{Acknowledgement, OutgoingMessage};
 use super::raw::RawClient;
-use super::response::decode;
 use super::stream::StreamInfo;
 use lifeboat_archive::internal::model::continuity::StreamKind;
 
@@ -81,7 +80,7 @@ impl ExactPublisher<'_> {
         if response.headers.starts_with(b"NATS/1.0 503") {
             return Err(RequestError::NoResponders(subject));
         }
-        decode(&subject, &response.payload)
+        Acknowledgement::decode(&subject, &response.payload)
     }
 }
 
