@@ -2,6 +2,7 @@
 
 mod backups;
 mod checks;
+mod connections;
 mod drills;
 mod input;
 mod repairs;

@@ -1,7 +1,9 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
+mod announced;
 mod batches;
 mod container_engine;
+mod contexts;
 mod continuous;
 mod denied;
 mod leaf;
