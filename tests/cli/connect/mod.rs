@@ -1,6 +1,8 @@
 //! Tests of logins, TLS and contexts of the `nats` CLI, with servers that require them.
 
+mod announced;
 mod container_engine;
+mod contexts;
 mod continuous;
 mod denied;
 mod leaf;

@@ -15,7 +15,6 @@ use super::error::{RequestError, Result};
 use super::pipeline::{Load, Pipeline};
 use super::publish::{Acknowledgement, OutgoingMessage};
 use super::raw::RawClient;
-use super::response::decode;
 use super::stream::StreamInfo;
 use lifeboat_archive::internal::model::continuity::StreamKind;
 
@@ -86,7 +85,7 @@ impl ExactPublisher<'_> {
         if response.headers.starts_with(b"NATS/1.0 503") {
             return Err(RequestError::NoResponders(subject));
         }
-        decode(&subject, &response.payload)
+        Acknowledgement::decode(&subject, &response.payload)
     }
 }
 
@@ -192,7 +191,7 @@ fn parse_plain_headers(block: &[u8]) -> Option<Vec<(String, String)>> {
     let fields = lines.filter_map(|line| line.split_once(':'));
     Some(
         fields
-            .map(|(name, value)| (name.to_owned(), value.trim().to_owned()))
+            .map(|(name, value)| (name.to_owned(), value.trim_ascii().to_owned()))
             .collect(),
     )
 }

@@ -168,15 +168,12 @@ impl ConnectSettings {
         self.servers.iter().map(parse).collect()
     }
 
-    /// Whether the client logs in with a token, so that others can too.
-    pub(super) fn uses_token(&self) -> bool {
-        let addresses = self.parse_addresses().unwrap_or_default();
-        matches!(self.login, Login::Token(_))
-            || self.additional_token().is_some()
-            || matches!(Login::in_addresses(&addresses), Ok(Login::Token(_)))
+    pub(super) async fn options(&self) -> Result<ConnectOptions> {
+        self.options_for(&[]).await
     }
 
-    pub(super) async fn options(&self) -> Result<ConnectOptions> {
+    /// Returns the options for a pool that has announced addresses beside the configured ones.
+    pub(super) async fn options_for(&self, pool: &[ServerAddr]) -> Result<ConnectOptions> {
         let addresses = self.parse_addresses()?;
         let mut options = ConnectOptions::new()
             .name("lifeboat")
@@ -197,7 +194,7 @@ impl ConnectSettings {
             options = options.custom_inbox_prefix(self.inbox_prefix());
         }
         let options = async {
-            let mut options = self.tls.apply(options, &addresses)?;
+            let mut options = self.tls.apply(options, &addresses, pool)?;
             if matches!(self.login, Login::None) {
                 return Login::in_addresses(&addresses)?.apply(options).await;
             }

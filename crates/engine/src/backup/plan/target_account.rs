@@ -64,7 +64,13 @@ impl TargetAccount {
     async fn fetch_after(connection: &Connection, loading: AccountLoading) -> Result<Self> {
         let failed = || BackupError::request("reading the streams and limits of the account");
         let mut totals = connection.wait_account_totals().await.map_err(failed())?;
-        let mut streams = connection.list_streams(|_| true).await.map_err(failed())?;
+        let (streams, room, ()) = tokio::join!(
+            connection.list_streams(|_| true),
+            connection.check_room_for_restore(),
+            connection.learn_topology(connection.request_timeout())
+        );
+        room.map_err(BackupError::request("preparing the restore"))?;
+        let mut streams = streams.map_err(failed())?;
         if delete_probes(connection, &mut streams).await {
             totals = connection.wait_account_totals().await.map_err(failed())?;
         }
