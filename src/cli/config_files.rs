@@ -46,7 +46,7 @@ pub(crate) struct ConfigSave {
 pub(crate) struct ConfigApply {
     /// Directory or file with configurations: of `config save`, the nats CLI or NACK, or a backup
     pub directory: PathBuf,
-    /// Update existing streams and consumers that differ
+    /// Update existing streams and consumers that differ, unless that would remove messages
     #[arg(long)]
     pub update_streams: bool,
     /// Create only the consumers, at their saved positions

@@ -9,6 +9,7 @@ pub(crate) mod bounded;
 mod busy;
 mod cli_recordings;
 mod config_files;
+mod config_updates;
 mod damage;
 mod eviction;
 mod hidden;

@@ -112,88 +112,125 @@ fn limit_of(config: &Map<String, Value>, field: &str) -> Option<u64> {
     limit.filter(|limit| *limit > 0)
 }
 
-/// What a backup contains, for the comparison with limits.
+/// What a backup or a stream contains, for the comparison with limits.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct StoredAmount {
-    pub(super) messages: u64,
-    pub(super) bytes: u64,
+pub(crate) struct StoredAmount {
+    pub(crate) messages: u64,
+    pub(crate) bytes: u64,
     /// The age of the first message in nanoseconds.
-    pub(super) age_ns: u64,
+    pub(crate) age_ns: u64,
 }
 
-/// Describes the configuration changes that would make the server evict restored messages. Servers do that
-/// silently.
+/// A changed setting for which a server removes stored messages. Servers do that silently.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Eviction {
+    Age(Duration),
+    Capacity {
+        field: &'static str,
+        unit: &'static str,
+        limit: u64,
+        stored: u64,
+    },
+    /// It removes messages only if a subject has more than this limit.
+    PerSubject(u64),
+    Retention {
+        before: RetentionPolicy,
+        after: RetentionPolicy,
+    },
+    /// A server removes the messages before this sequence when it loads the stream.
+    FirstSequence(u64),
+}
+
+impl Eviction {
+    /// A raised `max_age` is no eviction, because it keeps all messages that the original would keep.
+    pub(crate) fn find_all(
+        original: &Map<String, Value>,
+        config: &Map<String, Value>,
+        stored: StoredAmount,
+    ) -> Vec<Self> {
+        let lowered_below = |field, amount: u64| {
+            let before = limit_of(original, field).unwrap_or(u64::MAX);
+            limit_of(config, field).filter(|limit| *limit < before.min(amount))
+        };
+        // A stream with `discard: new` can have more than its own limit.
+        let capacity = |field, unit, stored| {
+            let limit = limit_of(config, field).filter(|limit| *limit < stored)?;
+            (config.get(field) != original.get(field)).then_some(Self::Capacity {
+                field,
+                unit,
+                limit,
+                stored,
+            })
+        };
+        let [before, after] = [original, config].map(|config| StreamConfig::of(config).retention());
+        let becomes_queue = before != after && after != RetentionPolicy::Limits;
+        let first_sequence = limit_of(config, "first_seq")
+            .filter(|first| Some(*first) > limit_of(original, "first_seq"));
+
+        let evictions = [
+            lowered_below("max_age", stored.age_ns).map(|age| Self::Age(Duration::from_nanos(age))),
+            capacity("max_msgs", "messages", stored.messages),
+            capacity("max_bytes", "bytes", stored.bytes),
+            lowered_below("max_msgs_per_subject", stored.messages).map(Self::PerSubject),
+            becomes_queue.then_some(Self::Retention { before, after }),
+            first_sequence.map(Self::FirstSequence),
+        ];
+        evictions.into_iter().flatten().collect()
+    }
+
+    fn describe_for_restore(self, config: StreamConfig<'_>) -> String {
+        // Servers ignore some limits in the update of a sealed stream.
+        let remedy = if config.is_sealed() {
+            "use --set sealed=false instead, and change it after the restore"
+        } else {
+            "change it after the restore"
+        };
+        match self {
+            Self::Age(age) => format!(
+                "max_age {} is less than the age of the backup's messages, so they would expire immediately; {remedy}",
+                humantime::format_duration(age)
+            ),
+            Self::Capacity {
+                field,
+                unit,
+                limit,
+                stored,
+            } => format!(
+                "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages; {remedy}"
+            ),
+            Self::PerSubject(limit) => format!(
+                "max_msgs_per_subject {limit} is less than in the backup, so the server could evict messages; {remedy}"
+            ),
+            Self::Retention { before, after } => format!(
+                "the server would remove messages if retention changes; {}",
+                retention_remedy(before, after)
+            ),
+            Self::FirstSequence(_) => String::from(
+                "the server would remove the messages before a higher first_seq; purge the stream up to that sequence after the restore",
+            ),
+        }
+    }
+}
+
+/// Describes the configuration changes that would make the server evict restored messages.
 pub(super) fn eviction_obstacles(
     original: &Map<String, Value>,
     config: &Map<String, Value>,
     stored: StoredAmount,
 ) -> Vec<String> {
-    // Servers ignore some limits in the update of a sealed stream.
-    let remedy = match config.get("sealed") == Some(&Value::Bool(true)) {
-        true => "use --set sealed=false instead, and change it after the restore",
-        false => "change it after the restore",
-    };
-    let limits = describe_evicting_limits(original, config, stored).into_iter();
-    let mut obstacles: Vec<_> = limits.map(|harm| format!("{harm}; {remedy}")).collect();
-    obstacles.extend(retention_obstacle(original, config));
-    if limit_of(config, "first_seq") > limit_of(original, "first_seq") {
-        obstacles.push(String::from(
-            "the server would remove the messages before a higher first_seq; purge the stream up to that sequence after the restore",
-        ));
-    }
-    obstacles
+    let settings = StreamConfig::of(config);
+    Eviction::find_all(original, config, stored)
+        .into_iter()
+        .filter(|eviction| {
+            !(settings.discards_new() && matches!(eviction, Eviction::Capacity { .. }))
+        })
+        .map(|eviction| eviction.describe_for_restore(settings))
+        .collect()
 }
 
-/// A raised `max_age` is no harm, because it keeps all messages that the backup's own would keep.
-fn describe_evicting_limits(
-    original: &Map<String, Value>,
-    config: &Map<String, Value>,
-    stored: StoredAmount,
-) -> Vec<String> {
-    let lowered_below = |field, amount: u64| {
-        let before = limit_of(original, field).unwrap_or(u64::MAX);
-        limit_of(config, field).filter(|limit| *limit < before.min(amount))
-    };
-    let mut harms = Vec::new();
-    if let Some(age) = lowered_below("max_age", stored.age_ns) {
-        let age = humantime::format_duration(Duration::from_nanos(age));
-        harms.push(format!(
-            "max_age {age} is less than the age of the backup's messages, so they would expire immediately"
-        ));
-    }
-    let evicts = config.get("discard").is_none_or(|discard| discard != "new");
-    for (field, stored, unit) in [
-        ("max_msgs", stored.messages, "messages"),
-        ("max_bytes", stored.bytes, "bytes"),
-    ] {
-        // A stream with `discard: new` can have more than its own limit.
-        if let Some(limit) = limit_of(config, field)
-            && limit < stored
-            && evicts
-            && config.get(field) != original.get(field)
-        {
-            harms.push(format!(
-                "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages"
-            ));
-        }
-    }
-    if let Some(limit) = lowered_below("max_msgs_per_subject", stored.messages) {
-        harms.push(format!(
-            "max_msgs_per_subject {limit} is less than in the backup, so the server could evict messages"
-        ));
-    }
-    harms
-}
-
-/// Limits retention removes nothing. Servers reject an update from or to `workqueue`.
-fn retention_obstacle(
-    original: &Map<String, Value>,
-    config: &Map<String, Value>,
-) -> Option<String> {
-    let [before, after] = [original, config].map(|config| StreamConfig::of(config).retention());
-    let remedy = match (before, after) {
-        _ if before == after => return None,
-        (_, RetentionPolicy::Limits) => return None,
+/// Servers reject an update from or to `workqueue`.
+fn retention_remedy(before: RetentionPolicy, after: RetentionPolicy) -> &'static str {
+    match (before, after) {
         (_, RetentionPolicy::WorkQueue) => {
             "restore it with its own retention, and create a work queue that sources it"
         }
@@ -201,10 +238,7 @@ fn retention_obstacle(
             "use --set retention=limits instead, and change it after the restore"
         }
         _ => "change it after the restore",
-    };
-    Some(format!(
-        "the server would remove messages if retention changes; {remedy}"
-    ))
+    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ mod pages;
 mod plan;
 mod positions;
 mod read;
+mod removals;
 mod save;
 mod saved_positions;
 mod witnesses;

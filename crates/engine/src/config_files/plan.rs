@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
 use super::read::{Config, SavedConfigs};
+use super::removals::{Update, find_removals};
 use crate::backup::BackupError;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::model::config::{
@@ -20,7 +21,7 @@ use lifeboat_archive::internal::model::finding::Findings;
 pub struct Plan {
     /// The steps in order: streams, with origins before their mirrors, then consumers.
     pub steps: Vec<Step>,
-    /// The saved consumers that can't be created, or that could skip messages.
+    /// The updates that would remove messages, and the saved consumers that can't be created or could skip messages.
     pub findings: Findings,
 }
 
@@ -62,7 +63,7 @@ pub enum Action {
 
 impl Plan {
     /// Compares saved configurations with a server. With `update`, the plan updates existing streams and consumers
-    /// that differ.
+    /// that differ. [`Plan::findings`] has the updates that would remove messages, and the caller has to refuse those.
     ///
     /// # Errors
     /// [`ConfigFilesError::Conflict`] with all differences if `update` is not set, and with the streams and
@@ -72,6 +73,7 @@ impl Plan {
             connection,
             update,
             steps: Vec::new(),
+            updates: Vec::new(),
             conflicts: Vec::new(),
         };
         planner.plan_streams(saved).await?;
@@ -80,7 +82,7 @@ impl Plan {
         if planner.conflicts.is_empty() {
             return Ok(Self {
                 steps: planner.steps,
-                findings: Findings::default(),
+                findings: find_removals(connection, &planner.updates).await?,
             });
         }
         Err(ConfigFilesError::Conflict(planner.conflicts))
@@ -91,6 +93,7 @@ struct Planner<'a> {
     connection: &'a Connection,
     update: bool,
     steps: Vec<Step>,
+    updates: Vec<Update>,
     conflicts: Vec<String>,
 }
 
@@ -185,11 +188,17 @@ impl Planner<'_> {
         if let Some(live) = live {
             let changes = differences(step.config_kind(), saved, &live);
             step.config = config_to_update(step.config_kind(), saved, &live);
-            step.action = if changes.is_empty() {
-                Action::Unchanged
+            if changes.is_empty() {
+                step.action = Action::Unchanged;
             } else {
-                Action::Update { changes }
-            };
+                step.action = Action::Update { changes };
+                self.updates.push(Update {
+                    stream: step.stream.clone(),
+                    consumer: step.consumer.clone(),
+                    before: live,
+                    after: step.config.clone(),
+                });
+            }
         }
         if let (Action::Update { changes }, false) = (&step.action, self.update) {
             let fields: Vec<&str> = changes.iter().map(|change| &*change.field).collect();

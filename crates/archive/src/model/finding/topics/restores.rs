@@ -5,7 +5,7 @@ topics! {
     NOT_RESTORABLE: Obstacle = "not-restorable";
     /// The user may not publish to a subject that the restore needs.
     PERMISSION_DENIED: Obstacle = "permission-denied";
-    /// The changed settings would remove messages of the backup.
+    /// The changed settings would remove messages of the backup, or of the running stream.
     EVICTING_SETTINGS: Obstacle = "evicting-settings";
     /// The servers or the account have no room for the stream.
     NO_ROOM: Obstacle = "no-room";
