@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::internal::model::config::{ConsumerConfig, StreamConfig};
+use lifeboat_archive::internal::model::config::{
+    ConfigKind, ConsumerConfig, StreamConfig, config_to_save,
+};
 use lifeboat_archive::internal::model::upstreams;
 use lifeboat_compare::Template;
 use lifeboat_engine::internal::config_files::SavedConfigs;
@@ -185,8 +187,10 @@ impl Account {
             let consumers = stream
                 .consumers
                 .iter()
+                .map(|config| config_to_save(ConfigKind::Consumer, config))
                 .map(move |config| json!({ "stream_name": name, "config": config }));
-            [json!(stream.config)].into_iter().chain(consumers)
+            let config = config_to_save(ConfigKind::Stream, &stream.config);
+            [json!(config)].into_iter().chain(consumers)
         });
         format!("{:#}\n", Value::from_iter(entries))
     }

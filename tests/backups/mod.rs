@@ -10,6 +10,7 @@ mod busy;
 mod cli_recordings;
 mod config_files;
 mod config_updates;
+mod config_values;
 mod damage;
 mod eviction;
 mod hidden;

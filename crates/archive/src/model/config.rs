@@ -4,6 +4,7 @@
 //! field, an empty one and a default are equal. Fields that only a newer server knows are no difference and stay
 //! unchanged.
 
+mod bare_duration;
 mod field_type;
 mod fields;
 mod views;
@@ -151,6 +152,19 @@ pub fn config_to_create(saved: &Map<String, Value>) -> Map<String, Value> {
         remove_server_metadata(metadata);
         if metadata.as_object().is_some_and(Map::is_empty) {
             config.remove("metadata");
+        }
+    }
+    config
+}
+
+/// Returns the configuration of a server as the content of a file.
+///
+/// A server can have an `ack_wait` of 30 nanoseconds. In a file, a bare 30 is refused as a mistake, so it becomes `"30ns"`.
+pub fn config_to_save(kind: ConfigKind, live: &Map<String, Value>) -> Map<String, Value> {
+    let mut config = live.clone();
+    for (name, value) in &mut config {
+        if let Some(field) = kind.field(name) {
+            field.add_units(value);
         }
     }
     config

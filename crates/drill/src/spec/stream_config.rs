@@ -56,11 +56,11 @@ fn type_of(name: &str) -> Option<FieldType> {
     ConfigKind::Stream.field(name).map(|field| field.field_type)
 }
 
-/// Returns a size or a duration as the server takes it, and any other value unchanged.
+/// Returns a value as the server takes it, with sizes and durations as numbers.
 fn without_unit(name: &str, value: &Value) -> std::result::Result<Value, String> {
-    match type_of(name) {
-        Some(field_type @ (FieldType::Size | FieldType::Period)) => field_type.convert(value),
-        Some(_) | None => Ok(value.clone()),
+    match ConfigKind::Stream.field(name) {
+        Some(field) => field.convert(value),
+        None => Ok(value.clone()),
     }
 }
 

@@ -95,7 +95,7 @@ pub fn parse_setting(text: &str) -> Result<(String, Value), String> {
         return Err(String::from("use --rename to rename the stream"));
     }
     if let Some(known) = ConfigKind::Stream.field(field) {
-        return Ok((field.to_owned(), known.field_type.parse(value)?));
+        return Ok((field.to_owned(), known.parse(value)?));
     }
     let intended = ConfigKind::Stream.intended_field(field);
     let similar = intended.map_or(field, |intended| intended.name);
@@ -152,15 +152,19 @@ impl Eviction {
             let before = limit_of(original, field).unwrap_or(u64::MAX);
             limit_of(config, field).filter(|limit| *limit < before.min(amount))
         };
-        // A stream with `discard: new` can have more than its own limit.
+        // A stream with `discard: new` evicts nothing, so it can have more than its own limit.
+        let evicts = !StreamConfig::of(config).discards_new();
+        let begins_to_evict = evicts && StreamConfig::of(original).discards_new();
         let capacity = |field, unit, stored| {
-            let limit = limit_of(config, field).filter(|limit| *limit < stored)?;
-            (config.get(field) != original.get(field)).then_some(Self::Capacity {
-                field,
-                unit,
-                limit,
-                stored,
-            })
+            let limit = limit_of(config, field).filter(|limit| evicts && *limit < stored)?;
+            (begins_to_evict || config.get(field) != original.get(field)).then_some(
+                Self::Capacity {
+                    field,
+                    unit,
+                    limit,
+                    stored,
+                },
+            )
         };
         let [before, after] = [original, config].map(|config| StreamConfig::of(config).retention());
         let becomes_queue = before != after && after != RetentionPolicy::Limits;
@@ -221,9 +225,6 @@ pub(super) fn eviction_obstacles(
     let settings = StreamConfig::of(config);
     Eviction::find_all(original, config, stored)
         .into_iter()
-        .filter(|eviction| {
-            !(settings.discards_new() && matches!(eviction, Eviction::Capacity { .. }))
-        })
         .map(|eviction| eviction.describe_for_restore(settings))
         .collect()
 }

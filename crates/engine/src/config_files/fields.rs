@@ -28,7 +28,7 @@ pub(super) fn convert_fields(
         };
         let mut note = |text| notes.push(format!("{}: {field}: {text}", path.display()));
         if let Some(known) = kind.field(field) {
-            let converted = known.field_type.convert(value).map_err(invalid)?;
+            let converted = known.convert(value).map_err(invalid)?;
             if converted != *value {
                 note(format!(
                     "read {value} as {converted}; the nats CLI accepts only numbers here"
@@ -74,7 +74,7 @@ pub(super) fn convert_whole_numbers(value: &mut Value) {
 /// Why the value is invalid, or which field was probably meant. Other unknown fields are kept: a newer server may know them.
 pub fn consumer_field(field: &str, value: &Value) -> Result<Value, String> {
     if let Some(known) = ConfigKind::Consumer.field(field) {
-        return known.field_type.convert(value);
+        return known.convert(value);
     }
     if let Some(intended) = ConfigKind::Consumer.intended_field(field) {
         return Err(format!("unknown field; rename it to {}", intended.name));

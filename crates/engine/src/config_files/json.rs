@@ -3,10 +3,12 @@
 
 use std::path::Path;
 
+use lifeboat_archive::internal::model::config::ConfigKind;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
-use serde_json::{Deserializer, Value};
+use serde_json::{Deserializer, Map, Value};
 
 use super::error::{ConfigFilesError, Result};
+use super::fields::convert_fields;
 use super::file::{self, ConfigFile, invalid};
 use super::nack::{self, MAX_NODES};
 use super::pages::Pages;
@@ -78,7 +80,7 @@ fn convert(path: &Path, record: Value, findings: &mut Findings) -> Result<Vec<Co
         Value::Object(_) if record.get("apiVersion").is_some() => {
             return nack::convert(path, &[record], findings);
         }
-        Value::Object(record) => return Ok(vec![file::from_record(path, record)?]),
+        Value::Object(record) => return Ok(vec![read_record(path, record, findings)?]),
         Value::String(_) => {
             "a name, not a configuration; save the output of `nats stream info NAME --json`, or use \
              `lifeboat config save`"
@@ -88,6 +90,25 @@ fn convert(path: &Path, record: Value, findings: &mut Findings) -> Result<Vec<Co
         }
     };
     Err(invalid(path, "content", reason))
+}
+
+fn read_record(
+    path: &Path,
+    record: Map<String, Value>,
+    findings: &mut Findings,
+) -> Result<ConfigFile> {
+    // A checksum proves that the values are still those of a server.
+    let is_editable = !record.contains_key("checksum");
+    let mut file = file::from_record(path, record)?;
+    let (kind, config) = match &mut file {
+        ConfigFile::Stream { config, .. } if is_editable => (ConfigKind::Stream, config),
+        ConfigFile::Consumer { config, .. } if is_editable => (ConfigKind::Consumer, config),
+        ConfigFile::Stream { .. } | ConfigFile::Consumer { .. } | ConfigFile::Template => {
+            return Ok(file);
+        }
+    };
+    findings.add_all(topics::CONFIG_REMARK, convert_fields(path, kind, config)?);
+    Ok(file)
 }
 
 fn is_list_response(document: &Value) -> bool {

@@ -9,7 +9,7 @@ use super::error::Result;
 use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid, valid_name};
 
-use lifeboat_archive::internal::model::config::{ConfigKind, FieldType, mirror_mut, sources_mut};
+use lifeboat_archive::internal::model::config::{ConfigKind, mirror_mut, sources_mut};
 use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 
@@ -176,8 +176,7 @@ impl Resource<'_> {
                 let reason = format!("unknown field{}", did_you_mean(key, &names));
                 return Err(self.error(key, &reason));
             };
-            let value =
-                nested(field.name, value).and_then(|value| field.field_type.convert(&value));
+            let value = nested(field.name, value).and_then(|value| field.convert(&value));
             let value = value.map_err(|reason| self.error(key, &reason))?;
             config.insert(field.name.to_owned(), value);
         }
@@ -302,7 +301,6 @@ fn nested(field: &str, value: &Value) -> Result<Value, String> {
         ("mirror" | "republish" | "subject_transform" | "consumer_limits" | "placement", _) => {
             Value::Object(object(value)?)
         }
-        ("inactive_threshold", _) => FieldType::Duration.convert(value)?,
         _ => value.clone(),
     })
 }

@@ -9,7 +9,6 @@ use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
 use super::feeders::Feeders;
-use super::fields::convert_fields;
 use super::file::{self, ConfigFile, Content, consumer_file, invalid};
 use super::json::{self, Item};
 use super::pages::Pages;
@@ -17,7 +16,7 @@ use super::saved_positions::{POSITIONS_FILE, Positions, read_positions};
 use super::witnesses::Evidence;
 use super::{from_backup, nack};
 use crate::backup::BackupError;
-use lifeboat_archive::internal::model::config::{ConfigKind, config_to_create};
+use lifeboat_archive::internal::model::config::config_to_create;
 use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::model::group_upstreams_first;
 use lifeboat_archive::internal::offline::AccountFiles;
@@ -214,19 +213,15 @@ impl SavedConfigs {
 
     fn add(&mut self, path: &Path, file: ConfigFile) -> Result<()> {
         let is_duplicate = match file {
-            ConfigFile::Stream { name, mut config } => {
-                let notes = convert_fields(path, ConfigKind::Stream, &mut config)?;
-                self.findings.add_all(topics::CONFIG_REMARK, notes);
+            ConfigFile::Stream { name, config } => {
                 self.feeders.add(&name, &config);
                 self.streams.insert(name, config).is_some()
             }
             ConfigFile::Consumer {
                 stream,
                 name,
-                mut config,
+                config,
             } => {
-                let notes = convert_fields(path, ConfigKind::Consumer, &mut config)?;
-                self.findings.add_all(topics::CONFIG_REMARK, notes);
                 let stream = match stream {
                     Some(stream) => stream,
                     None => self.infer_stream(path, &name, &config)?,

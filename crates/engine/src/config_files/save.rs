@@ -19,6 +19,7 @@ use crate::jetstream::{
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_archive::internal::model::config::{ConfigKind, config_to_save};
 use lifeboat_archive::internal::model::finding::{Finding, Findings, Topic, topics};
 use lifeboat_archive::internal::offline::Staging;
 
@@ -191,7 +192,11 @@ impl SaveSummary {
     fn write_streams(&mut self, streams: &[StreamRecord], directory: &Path) -> Result<()> {
         for (info, _) in streams {
             let name = info.name();
-            write(&directory.join(stream_file(name)), &info.config)?;
+            let config = info
+                .config
+                .as_object()
+                .map(|config| config_to_save(ConfigKind::Stream, config));
+            write(&directory.join(stream_file(name)), &config)?;
             self.streams.push(name.to_owned());
             // Standalone servers have no Raft groups and report no leader.
             if info.cluster.is_some() && info.leader().is_none() {
@@ -231,7 +236,8 @@ impl SaveSummary {
                         "consumer {name} of stream {stream} is not saved: the file name {file} is in use"
                     ));
                 } else {
-                    write(&directory.join(file), &consumer.config)?;
+                    let config = config_to_save(ConfigKind::Consumer, &consumer.config);
+                    write(&directory.join(file), &config)?;
                     let positions = positions.entry(stream.to_owned()).or_default();
                     positions.consumers.insert(name.clone(), position(consumer));
                     self.consumers.push(ConsumerName {
