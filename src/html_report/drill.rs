@@ -334,7 +334,7 @@ fn run_again(run: &RunArtifacts, info: &RunInfo) -> Html {
                     "The seed repeats the random choices of the drill, but not the timing of servers and networks. "
                     @if !is_built_in { "The scenario file is stored with the history. " }
                     @if run.scenario.as_ref().is_some_and(|scenario| scenario.setup.has_config() || !scenario.setup.commands().is_empty()) {
-                        "Its scripts and its server configuration are not: name the original scenario file instead. "
+                        "Its commands, scripts and server configuration are not: name the original scenario file instead. "
                     }
                     @if info.runtime == KUBERNETES { "Its chart and values are not: name the original scenario file instead. " }
                 } @else { "The server version and the seed are unknown. " }

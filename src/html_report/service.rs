@@ -37,7 +37,7 @@ pub(crate) fn service_html(results: &ServiceResults) -> String {
             p .result { (badge(results.result())) " " (answer) }
             p .detail {
                 "The service has to do each order " (results.guarantee.to_string().replace('-', " ")) ". "
-                a href="none.toml" { "The first drill" } " has its commands."
+                a href="none.toml" { "The first drill" } " has its settings."
             }
         },
         body: html! {

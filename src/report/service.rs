@@ -301,6 +301,9 @@ pub(crate) fn text(results: &ServiceResults) -> String {
             "repeat it: lifeboat drill run {}",
             quote_path(&scenario)
         ));
+        places.push(String::from(
+            "first set LIFEBOAT_APP_COMMAND to the command of --run; the file names the variables for your other commands",
+        ));
     }
     paragraphs.push(places.join("\n"));
     paragraphs.join("\n\n")

@@ -23,6 +23,7 @@ cases! {
     #[ignore = "slow"]
     unknown_user_is_inconclusive,
     artifacts_have_no_secret,
+    artifacts_have_no_argument_of_a_command,
     service_saves_no_secret,
     #[ignore = "slow"]
     exactly_once_needs_the_work,

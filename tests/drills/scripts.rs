@@ -191,7 +191,7 @@ fn checks_and_reports_run_no_command_and_labs_record_them() {
         .call(&["drill", "check", file])
         .expect_code(0)
         .stdout;
-    assert!(listed.contains("1. run `echo ran >>marker`"), "{listed}");
+    assert!(listed.contains("1. run `echo …`"), "{listed}");
     assert!(!marker.exists());
 
     let _up = lifeboat

@@ -62,15 +62,16 @@ fn failure_has_a_story_and_a_scenario_that_repeats_it() {
         "published to invoices.new, and got no response",
         "Not tried: slow-job. Name its database or HTTP service with --dependency.",
         "repeat it: lifeboat drill run out/lost-publish.toml",
+        "first set LIFEBOAT_APP_COMMAND",
     ] {
         assert!(output.contains(text), "{text}: {output}");
     }
     let read = |name: &str| fs::read_to_string(lifeboat.home.path().join(name)).unwrap();
     assert!(read("out/report.html").contains(r#"<svg class="story""#));
     assert!(read("drills.xml").contains("<failure"));
-    let repeated = lifeboat
-        .call(&["drill", "run", "out/lost-publish.toml"])
-        .expect_code(10);
+    let mut repetition = lifeboat.command(&["drill", "run", "out/lost-publish.toml"]);
+    repetition.env("LIFEBOAT_APP_COMMAND", service("forgets-failed-publish"));
+    let repeated = Called::from(repetition.output().unwrap()).expect_code(10);
     assert!(
         repeated.stdout.contains("1 never stored"),
         "{}",

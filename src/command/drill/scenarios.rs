@@ -29,7 +29,7 @@ use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
 use crate::scheduler::{ResourceCost, ResourcePool};
 use crate::spec::Setup;
 use crate::ui::{self, DrillProgress};
-use lifeboat_drill::internal::access::mask_secrets;
+use lifeboat_drill::internal::access::command_name;
 
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;
@@ -84,7 +84,7 @@ async fn check_one(catalog: &Catalog, name: &str, server: &ServerArgs) -> Result
         let release = super::kubernetes::describe_release(scenario, None).await?;
         lines.extend(release.map(|text| format!("  {text}")));
         let apps = scenario.setup.apps.iter();
-        lines.extend(apps.map(|app| format!("  app {}: {}", app.name, mask_secrets(&app.command))));
+        lines.extend(apps.map(|app| format!("  app {}: {}", app.name, command_name(&app.command))));
         let steps = scenario.steps.iter().enumerate();
         lines.extend(steps.map(|(index, step)| format!("  {}. {step}", index + 1)));
         lines.extend(describe_definitions(scenario));

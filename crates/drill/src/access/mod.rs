@@ -5,6 +5,7 @@
 mod certificates;
 mod config;
 mod jwt;
+mod saved_commands;
 mod scripts;
 mod secrets;
 
@@ -23,8 +24,9 @@ use config::{ConfiguredAccess, ConfiguredUser};
 pub use jwt::read_jwt;
 pub(crate) use jwt::{bar_of, permissions_of};
 pub use scripts::{MAX_SCRIPTS, Scripts};
-pub(crate) use secrets::{Secrets, insert_secrets};
-pub use secrets::{mask_secrets, remove_secrets};
+pub(crate) use saved_commands::insert_secrets;
+pub use saved_commands::{command_name, remove_secrets};
+pub(crate) use secrets::Secrets;
 
 /// The users and the TLS of production.
 #[derive(Debug, Clone, Default)]

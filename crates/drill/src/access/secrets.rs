@@ -1,19 +1,13 @@
-//! Finds the user's secrets in commands and their output, so that a drill saves none of them.
+//! Masks the user's secrets in the output of commands.
 //!
 //! A secret is recognized by its value, if a variable such as `AWS_SECRET_ACCESS_KEY` has it, or by its place: in a URL, after
 //! `PGPASSWORD=`, or after `--password`.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 
-use toml::de::{DeTable, DeValue};
-use toml::{Spanned, Value};
-
 const MASK: &str = "***";
-/// A saved command has `<secret:NAME>` in place of a secret, and takes the value from that variable when it runs again.
-const REFERENCE_START: &str = "<secret:";
-const REFERENCE_END: char = '>';
 /// A shorter value could be an ordinary word.
 const MIN_CHARS: usize = 8;
 const WORDS_OF_VARIABLES: [&str; 7] = [
@@ -27,49 +21,10 @@ const WORDS_OF_VARIABLES: [&str; 7] = [
 ];
 /// Options with `key` name the keys of buckets, or files.
 const WORDS_OF_OPTIONS: [&str; 3] = ["secret", "password", "token"];
-/// The fields of a scenario that have a shell command.
-const COMMAND_FIELDS: [&str; 5] = ["command", "exec", "drive", "report_work", "kill"];
-
-/// Masks the secrets in a text, and those that this program has inherited.
-pub fn mask_secrets(text: &str) -> String {
-    let mut secrets = Secrets::inherited();
-    secrets.learn(text);
-    secrets.mask(text)
-}
-
-/// Replaces the secrets in the commands of a scenario by references to variables, and masks those in its comments and payloads.
-pub fn remove_secrets(scenario: &str) -> String {
-    Secrets::inherited().remove_from(scenario)
-}
-
-/// A saved command refers to a variable that is not set.
-#[derive(Debug, thiserror::Error)]
-#[error("the command was saved without a secret; set the variable {0} to it")]
-pub(crate) struct MissingSecret(String);
-
-/// Puts the secrets back into a saved command.
-pub(crate) fn insert_secrets(command: &str) -> Result<String, MissingSecret> {
-    let (mut complete, mut rest) = (String::new(), command);
-    while let Some((before, reference)) = rest.split_once(REFERENCE_START)
-        && let Some((name, after)) = reference.split_once(REFERENCE_END)
-    {
-        let value = std::env::var(name).map_err(|_unset| MissingSecret(name.to_owned()))?;
-        complete.extend([before, &value]);
-        rest = after;
-    }
-    Ok(complete + rest)
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Secrets {
-    /// The name of a variable for each value.
-    names: BTreeMap<String, String>,
-}
-
-/// A secret in a text, and the name that its place suggests.
-struct Occurrence {
-    range: Range<usize>,
-    name: String,
+    values: BTreeSet<String>,
 }
 
 impl Secrets {
@@ -83,51 +38,31 @@ impl Secrets {
 
     fn add_variable(&mut self, name: &str, value: &str) {
         for password in passwords_in_urls(value) {
-            self.add(&password.name, &value[password.range]);
+            self.add(&value[password]);
         }
         if has_word(&name.to_uppercase(), &WORDS_OF_VARIABLES) {
             // Output is masked line by line.
             let lines = value.lines().map(str::trim);
             for line in lines.filter(|line| may_be_secret(line)) {
-                self.add(name, line);
+                self.add(line);
             }
         }
     }
 
-    /// Two passwords can have the same place, so a name that is taken gets a number.
-    pub(crate) fn add(&mut self, name: &str, value: &str) {
-        let (mut unique, mut number) = (name.to_owned(), 1);
-        while self.names.values().any(|known| *known == unique) {
-            number += 1;
-            unique = format!("{name}_{number}");
-        }
-        self.names.entry(value.to_owned()).or_insert(unique);
+    pub(crate) fn add(&mut self, value: &str) {
+        self.values.insert(value.to_owned());
     }
 
-    /// Adds the secrets that a command has, because its output can repeat them in other places.
+    /// Adds the values that would be masked in a command, because its output can repeat them in other places.
     pub(crate) fn learn(&mut self, command: &str) {
         for secret in find_by_place(command) {
-            self.add(&secret.name, &command[secret.range]);
+            self.add(&command[secret]);
         }
     }
 
     pub(crate) fn mask(&self, text: &str) -> String {
-        self.replace(text, |_| String::from(MASK))
-    }
-
-    fn refer_to_variables(&self, command: &str) -> String {
-        self.replace(command, |secret| match self.names.get(secret) {
-            Some(name) => format!("{REFERENCE_START}{name}{REFERENCE_END}"),
-            None => String::from(MASK),
-        })
-    }
-
-    fn replace(&self, text: &str, stand_in: impl Fn(&str) -> String) -> String {
-        let mut ranges: Vec<_> = find_by_place(text)
-            .into_iter()
-            .map(|secret| secret.range)
-            .collect();
-        for value in self.names.keys().filter(|value| value.len() >= MIN_CHARS) {
+        let mut ranges = find_by_place(text);
+        for value in self.values.iter().filter(|value| value.len() >= MIN_CHARS) {
             ranges.extend(
                 text.match_indices(value)
                     .map(|(start, _)| start..start + value.len()),
@@ -138,81 +73,11 @@ impl Secrets {
         let (mut result, mut copied) = (String::new(), 0);
         for range in ranges {
             if range.start >= copied {
-                result.extend([&text[copied..range.start], &stand_in(&text[range.clone()])]);
+                result.extend([&text[copied..range.start], MASK]);
             }
             copied = copied.max(range.end);
         }
         result + &text[copied..]
-    }
-
-    fn remove_from(mut self, scenario: &str) -> String {
-        let Ok(file) = DeTable::parse(scenario) else {
-            return self.mask(scenario);
-        };
-        let mut texts = Vec::new();
-        for (field, value) in file.get_ref() {
-            find_texts(field.get_ref(), value, &mut texts);
-        }
-        texts.sort_by_key(|text| text.span.start);
-        for text in texts.iter().filter(|text| text.is_command()) {
-            self.learn(text.content);
-        }
-
-        let (mut result, mut copied) = (String::new(), 0);
-        for text in texts {
-            result += &self.mask_comments(&scenario[copied..text.span.start]);
-            let cleaned = match text.field {
-                _ if text.is_command() => self.refer_to_variables(text.content),
-                "payload" | "about" => self.mask(text.content),
-                _ => text.content.to_owned(),
-            };
-            if cleaned == text.content {
-                result += &scenario[text.span.clone()];
-            } else {
-                result += &Value::from(cleaned).to_string();
-            }
-            copied = text.span.end;
-        }
-        result + &self.mask_comments(&scenario[copied..])
-    }
-
-    /// `toml` is a part of a file without its strings.
-    fn mask_comments(&self, toml: &str) -> String {
-        let mask = |line: &str| match line.split_once('#') {
-            Some((code, comment)) => format!("{code}#{}", self.mask(comment)),
-            None => line.to_owned(),
-        };
-        toml.split_inclusive('\n').map(mask).collect()
-    }
-}
-
-/// A string of a scenario file.
-struct Text<'a> {
-    field: &'a str,
-    content: &'a str,
-    span: Range<usize>,
-}
-
-impl Text<'_> {
-    fn is_command(&self) -> bool {
-        COMMAND_FIELDS.contains(&self.field)
-    }
-}
-
-fn find_texts<'a>(field: &'a str, value: &'a Spanned<DeValue<'_>>, texts: &mut Vec<Text<'a>>) {
-    if let Some(content) = value.get_ref().as_str() {
-        let span = value.span();
-        texts.push(Text {
-            field,
-            content,
-            span,
-        });
-    }
-    for item in value.get_ref().as_array().into_iter().flatten() {
-        find_texts(field, item, texts);
-    }
-    for (inner, item) in value.get_ref().as_table().into_iter().flatten() {
-        find_texts(inner.get_ref(), item, texts);
     }
 }
 
@@ -231,7 +96,7 @@ fn is_stand_in(value: &str) -> bool {
     value.starts_with(['$', '`', '<']) || value.starts_with(MASK)
 }
 
-fn find_by_place(text: &str) -> Vec<Occurrence> {
+fn find_by_place(text: &str) -> Vec<Range<usize>> {
     passwords_in_urls(text)
         .chain(assigned_values(text))
         .chain(values_of_options(text))
@@ -239,7 +104,7 @@ fn find_by_place(text: &str) -> Vec<Occurrence> {
         .collect()
 }
 
-fn passwords_in_urls(text: &str) -> impl Iterator<Item = Occurrence> {
+fn passwords_in_urls(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices("://")
         .filter_map(|(position, separator)| {
             let start = position + separator.len();
@@ -250,18 +115,12 @@ fn passwords_in_urls(text: &str) -> impl Iterator<Item = Occurrence> {
             let (user, password) = login.split_once(':')?;
             let is_literal =
                 !password.is_empty() && !is_stand_in(password) && !user.contains(['{', '<']);
-            is_literal.then(|| Occurrence {
-                range: start + user.len() + 1..start + login.len(),
-                name: variable_for(&format!(
-                    "password_of_{}",
-                    if user.is_empty() { "url" } else { user }
-                )),
-            })
+            is_literal.then(|| start + user.len() + 1..start + login.len())
         })
 }
 
 /// Finds the value in `PGPASSWORD=value`. Logs have many fields such as `key=value`, so the name has to be in upper case.
-fn assigned_values(text: &str) -> impl Iterator<Item = Occurrence> {
+fn assigned_values(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices('=').filter_map(|(position, _)| {
         let is_of_name =
             |letter: char| letter.is_ascii_uppercase() || letter.is_ascii_digit() || letter == '_';
@@ -269,16 +128,12 @@ fn assigned_values(text: &str) -> impl Iterator<Item = Occurrence> {
         if !has_word(name, &WORDS_OF_VARIABLES) {
             return None;
         }
-        let range = value_at(text, position + 1)?;
-        Some(Occurrence {
-            range,
-            name: name.to_owned(),
-        })
+        value_at(text, position + 1)
     })
 }
 
 /// Finds the value in `--password value` and `--password=value`.
-fn values_of_options(text: &str) -> impl Iterator<Item = Occurrence> {
+fn values_of_options(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(" --").filter_map(|(position, dashes)| {
         let start = position + dashes.len();
         let (name, value) = text[start..].split_once([' ', '='])?;
@@ -292,26 +147,21 @@ fn values_of_options(text: &str) -> impl Iterator<Item = Occurrence> {
         {
             return None;
         }
-        let range = value_at(text, start + name.len() + 1)?;
-        Some(Occurrence {
-            range,
-            name: variable_for(name),
-        })
+        value_at(text, start + name.len() + 1)
     })
 }
 
 /// Finds the value in `/charges?api_key=value`, which errors of HTTP clients quote.
-fn values_in_queries(text: &str) -> impl Iterator<Item = Occurrence> {
+fn values_in_queries(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(['?', '&']).filter_map(|(position, _)| {
         let is_of_name = |letter: char| letter.is_ascii_alphanumeric() || "_-".contains(letter);
         let rest = text[position + 1..].trim_start_matches(is_of_name);
         let end = text.len() - rest.len();
-        let name = variable_for(&text[position + 1..end]);
+        let name = text[position + 1..end].to_uppercase().replace('-', "_");
         if !rest.starts_with('=') || !has_word(&name, &WORDS_OF_VARIABLES) {
             return None;
         }
-        let range = value_at(text, end + 1)?;
-        Some(Occurrence { range, name })
+        value_at(text, end + 1)
     })
 }
 
@@ -327,11 +177,6 @@ fn value_at(text: &str, start: usize) -> Option<Range<usize>> {
         ),
     };
     may_be_secret(value).then_some(start..start + value.len())
-}
-
-fn variable_for(name: &str) -> String {
-    name.to_uppercase()
-        .replace(|letter: char| !letter.is_ascii_alphanumeric(), "_")
 }
 
 #[cfg(test)]
@@ -375,21 +220,5 @@ mod tests {
     #[case("PGPASSWORD=<secret:PGPASSWORD> psql postgres://app:<secret:PASSWORD_OF_APP>@db")]
     fn other_text_stays(#[case] text: &str) {
         assert_eq!(secrets().mask(text), text);
-    }
-
-    #[test]
-    fn a_saved_scenario_refers_to_variables() {
-        let scenario = r#"step = [{ exec = "PGPASSWORD=first-one a inherited-1" }] # first-one
-[[app]]
-name = 'shop#1'
-command = 'PGPASSWORD=second-one b db://me:pw@host'
-"#;
-        let expected = r#"step = [{ exec = "PGPASSWORD=<secret:PGPASSWORD> a <secret:AWS_SECRET_ACCESS_KEY>" }] # ***
-[[app]]
-name = 'shop#1'
-command = "PGPASSWORD=<secret:PGPASSWORD_2> b db://me:<secret:PASSWORD_OF_ME>@host"
-"#;
-        assert_eq!(secrets().remove_from(scenario), expected);
-        assert_eq!(secrets().remove_from(expected), expected);
     }
 }

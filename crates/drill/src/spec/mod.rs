@@ -67,7 +67,7 @@ use std::sync::Arc;
 
 use lifeboat_harness::MAX_NODES;
 
-use crate::access::Access;
+use crate::access::{Access, insert_secrets};
 
 /// What a drill runs on: its clusters, streams and workload.
 #[derive(Debug, Clone)]
@@ -130,12 +130,16 @@ impl Setup {
         missing.chain(of_streams).collect()
     }
 
-    /// The commands of the steps and the applications.
+    /// The commands of the steps and the applications. Those of a saved scenario come from their variables, if these are set.
     pub fn commands(&self) -> Vec<CommandSpec> {
         self.step_commands
             .iter()
             .cloned()
             .chain(self.apps.iter().map(AppSpec::command_spec))
+            .map(|command| CommandSpec {
+                text: insert_secrets(&command.text).unwrap_or(command.text),
+                ..command
+            })
             .collect()
     }
 

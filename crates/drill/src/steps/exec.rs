@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
-use crate::access::mask_secrets;
+use crate::access::command_name;
 use crate::environment::{Launch, RunningCommand};
 use crate::history::{AccountFact, Clue, CommandRecord};
 use crate::spec::Confinement;
@@ -52,7 +52,7 @@ pub struct Exec {
 
 impl fmt::Display for Exec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "run `{}`", self.on_one_line())
+        write!(f, "run `{}`", self.command_name())
     }
 }
 
@@ -133,9 +133,8 @@ impl Exec {
         }
     }
 
-    fn on_one_line(&self) -> String {
-        let command = mask_secrets(self.command.trim().trim_start_matches(NO_KUBERNETES));
-        Vec::from_iter(command.trim().lines().map(str::trim)).join(" ⏎ ")
+    fn command_name(&self) -> String {
+        command_name(self.command.trim().trim_start_matches(NO_KUBERNETES))
     }
 
     /// Waits for the command, and records its output.
@@ -171,7 +170,7 @@ impl Exec {
             Err(_) => Some(format!("did not end within {within:?}")),
         };
         let record = CommandRecord {
-            command: self.on_one_line(),
+            command: self.command_name(),
             backup: self.backup.as_deref().cloned(),
             restores: self.restores.as_deref().cloned(),
             failure,

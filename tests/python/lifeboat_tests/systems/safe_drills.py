@@ -248,17 +248,47 @@ async def artifacts_have_no_secret(path: Path) -> None:
     saved = f"{run['artifacts']}/scenario.toml"
     (path / "again.toml").write_text((path / saved).read_text())
     findings = describe(place.run(INCONCLUSIVE, file="again.toml"))
-    assert "set the variable PGPASSWORD" in findings, findings
-    place.variables |= {"PGPASSWORD": assigned, "PASSWORD_OF_APP": in_url}
+    assert "set the variable LIFEBOAT_EXEC_COMMAND" in findings, findings
+    place.variables["LIFEBOAT_EXEC_COMMAND"] = command
     assert "exited with 3" in describe(place.run(FAILED, file="again.toml"))
+
+    # Earlier releases have saved a variable in place of each secret.
+    partial = command.replace(assigned, "<secret:PGPASSWORD>")
+    place.write(ONE_NODE, [PUBLISH, script(partial)])
+    place.variables["PGPASSWORD"] = assigned
+    assert "exited with 3" in describe(place.run(FAILED))
+
+
+async def artifacts_have_no_argument_of_a_command(path: Path) -> None:
+    place, secret = Workplace(path), "hush"
+    commands = [
+        f"DB_PASS={secret} true",
+        f"PGPASSWORD='a {secret}' true",
+        f"true -H 'Authorization: Bearer {secret}' -u app:{secret} -p{secret}",
+        f"false -a {secret} 'host=db password={secret}'",
+    ]
+    (path / "worker.py").write_text(WORKER)
+    worker = f"{sys.executable} worker.py -p{secret}"
+    app = f'name = "shop", command = "{worker}", kill = "true {secret}"'
+    app += ", publishes = false, consumes = false"
+    setup = f"{ONE_NODE}\napp = [{{ {app} }}]\n# exec = 'mysql -p{secret}'"
+    place.write(setup, [PUBLISH, *map(script, commands)])
+    assert secret not in place.call(PASSED, "drill", "check", "ours.toml")
+
+    (path / "out").mkdir()
+    reports = ("--html", "--junit", "out/junit.xml", "--markdown", "out/summary.md")
+    run = place.run(FAILED, "--artifacts", "out", *reports)
+    assert "run `false …`" in describe(run), run
+    assert place.files_with(secret, "out") == []
+    assert secret not in json.dumps(run), run
 
 
 async def service_saves_no_secret(path: Path) -> None:
     place, secret = Workplace(path), "made-up-word"
-    command = f"URL=db://app:{secret}@db {sys.executable} worker.py"
-    work = f"PGPASSWORD={secret} printenv PGPASSWORD"
+    command = f"URL=db://app:{secret}@db {sys.executable} worker.py -phush"
+    work = f"PGPASSWORD={secret} DB_PASS=hush printenv PGPASSWORD"
     place.service(INCONCLUSIVE, command, "--work", work, "--out", "out")
-    assert place.files_with(secret, "out") == []
+    assert place.files_with(secret, "out") + place.files_with("hush", "out") == []
 
     for address in (f"postgres://app:{secret}@db/shop", f"host=db password={secret}"):
         error = place.service(USAGE, "true", "--dependency", f"DB={address}")

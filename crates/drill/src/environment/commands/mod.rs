@@ -59,8 +59,8 @@ impl DrillContext<'_> {
         let values = logins
             .chain(self.setup.access.logins())
             .flat_map(secrets_of);
-        for (number, value) in values.enumerate() {
-            secrets.add(&format!("LOGIN_{number}"), &value);
+        for value in values {
+            secrets.add(&value);
         }
         secrets
     }
