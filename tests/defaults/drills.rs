@@ -13,6 +13,7 @@ cases! {
 cases! {
     safe_drills:
     host_tools_are_refused,
+    crlf_in_a_script_is_named,
     #[ignore = "slow"]
     restore_may_destroy_nothing,
     loss_by_a_second_fault_is_not_blamed_on_the_restore,

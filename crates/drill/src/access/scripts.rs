@@ -16,7 +16,17 @@ pub struct Scripts {
     pub words: Vec<(Option<PathBuf>, BTreeSet<String>)>,
     /// The existing files that the words name.
     pub(crate) files: Vec<PathBuf>,
+    /// The scripts that can't run, because their lines end in CRLF.
+    with_crlf: Vec<PathBuf>,
 }
+
+/// A shell takes the carriage return for a part of the last word, and the kernel for a part of the interpreter's name.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{} has Windows line endings (CRLF), so it can't run; convert it with `dos2unix`, and add `*.sh text eol=lf` to .gitattributes",
+    .0.display()
+)]
+pub(crate) struct CrlfScript(PathBuf);
 
 impl Scripts {
     /// `directory` is where the command runs.
@@ -43,8 +53,14 @@ impl Scripts {
             for path in paths.filter(|path| {
                 path.is_file() && path.canonicalize().is_ok_and(|real| seen.insert(real))
             }) {
-                if scripts.words.len() + open.len() <= MAX_SCRIPTS {
-                    open.extend(read_script(&path).map(|text| (Some(path.clone()), text)));
+                if scripts.words.len() + open.len() <= MAX_SCRIPTS
+                    && let Some(content) = read_script(&path)
+                {
+                    let is_program = programs_of(&text).any(|word| directory.join(word) == path);
+                    if fails_by_crlf(&path, &content, is_program) {
+                        scripts.with_crlf.push(path.clone());
+                    }
+                    open.push((Some(path.clone()), content));
                 }
                 scripts.files.push(path);
             }
@@ -53,10 +69,36 @@ impl Scripts {
         scripts
     }
 
+    pub(crate) fn check_line_endings(&self) -> Result<(), CrlfScript> {
+        match self.with_crlf.first() {
+            Some(path) => Err(CrlfScript(path.clone())),
+            None => Ok(()),
+        }
+    }
+
     /// Whether all scripts were read.
     pub fn is_complete(&self) -> bool {
         self.words.len() <= MAX_SCRIPTS + 1
     }
+}
+
+/// Returns the first word of each line.
+fn programs_of(text: &str) -> impl Iterator<Item = &str> {
+    text.lines()
+        .filter_map(|line| line.split_whitespace().next())
+}
+
+/// Python reads CRLF, so `python3 backup.py` works. `./backup.py` does not, because the kernel reads its first line.
+fn fails_by_crlf(path: &Path, text: &str, is_program: bool) -> bool {
+    let first_line = text.split_inclusive('\n').next().unwrap_or_default();
+    let is_shell = |name: &str| ["sh", "bash", "dash", "zsh"].contains(&name);
+    let needs_lf = match first_line.strip_prefix("#!") {
+        Some(interpreter) => is_program || interpreter.trim().split(['/', ' ']).any(is_shell),
+        None => path
+            .extension()
+            .is_some_and(|extension| is_shell(&extension.to_string_lossy())),
+    };
+    needs_lf && first_line.ends_with("\r\n")
 }
 
 fn words_of(text: &str) -> BTreeSet<String> {

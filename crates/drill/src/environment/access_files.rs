@@ -3,8 +3,13 @@
 use crate::access::{Access, Scripts};
 use crate::spec::Setup;
 
-/// Checks the users that a scenario names, and describes what applies to its commands.
+/// Checks the scripts and the users that a scenario names, and describes what applies to its commands.
 pub fn check_access(setup: &Setup) -> Result<Vec<String>, String> {
+    for command in setup.commands() {
+        Scripts::read(&command.text, &setup.directory)
+            .check_line_endings()
+            .map_err(|error| error.to_string())?;
+    }
     let access = read_access(setup)?;
     let names = access.names();
     let users =

@@ -82,6 +82,12 @@ impl Source {
 
     /// Loads the text of a scenario file.
     pub fn parse(path: &Path, text: String) -> Result<Self, Diagnostic> {
+        // The parser keeps CRLF in a string of several lines, and a shell can't run such a command.
+        let text = if text.contains('\r') {
+            text.replace("\r\n", "\n")
+        } else {
+            text
+        };
         let scenario = load(path, &text)?;
         let checked = scenario.check_known_steps();
         checked.map_err(|error| Diagnostic::of(path, &text, error))?;

@@ -124,6 +124,33 @@ async def host_tools_are_refused(path: Path) -> None:
     place.drill(PASSED, ONE_NODE, [PUBLISH, script("systemctl", 'host_tools = "run"')])
 
 
+async def crlf_in_a_script_is_named(path: Path) -> None:
+    place = Workplace(path)
+    for name, text in {
+        "outer.sh": "#!/bin/sh\nsh inner.sh\n",
+        "inner.sh": "set -eu\r\ntrue\r\n",
+        "backup": "#!/bin/sh\r\ntrue\r\n",
+        "tool.py": "#!/usr/bin/env python3\r\npass\r\n",
+    }.items():
+        (path / name).write_bytes(text.encode())
+        (path / name).chmod(0o755)
+    for command, name in (
+        ("./outer.sh", "inner.sh"),
+        ("./tool.py", "tool.py"),
+        ("env A=b ./backup", "backup"),
+    ):
+        place.write(ONE_NODE, [PUBLISH, script(command)])
+        cause = f"{name} has Windows line endings"
+        assert cause in place.call(USAGE, "drill", "check", "ours.toml")
+    assert cause in describe(place.run(INCONCLUSIVE))
+    place.drill(PASSED, ONE_NODE, [PUBLISH, script(f"{sys.executable} ./tool.py")])
+
+    place.write(ONE_NODE, [PUBLISH, "exec = '''\nset -eu\ntrue\n'''"])
+    scenario = path / "ours.toml"
+    scenario.write_text(scenario.read_text(), newline="\r\n")
+    place.run(PASSED)
+
+
 async def denied_hard_link_is_named(path: Path) -> None:
     (path / "last").mkdir()
     (path / "last/stream").touch()

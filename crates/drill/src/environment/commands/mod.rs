@@ -22,7 +22,7 @@ use std::io;
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
-use crate::access::{Secrets, insert_secrets};
+use crate::access::{Scripts, Secrets, insert_secrets};
 use contexts::secrets_of;
 use output::OutputLog;
 
@@ -32,6 +32,9 @@ impl DrillContext<'_> {
         let start = || {
             let surroundings = self.surroundings(launch)?;
             let text = insert_secrets(&launch.command.text).map_err(io::Error::other)?;
+            Scripts::read(&text, &self.setup.command_directory)
+                .check_line_endings()
+                .map_err(io::Error::other)?;
             let secrets = self.secrets(&text);
             let log = OutputLog::open(&self.artifacts.command_log(launch.label), secrets)?;
             RunningCommand::start(&text, &self.setup.command_directory, surroundings, log)
