@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use comfy_table::Table;
 use serde_json::{Map, Value, json};
 
+use super::printable::printable_in_file;
 use super::{align_right, text_table};
 use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{BackupInfo, VerifyReport, VerifyResult};
@@ -301,7 +302,8 @@ pub(crate) fn message_line(message: &Message<'_>) -> io::Result<String> {
         };
     }
     insert_text(&mut line, "payload", message.payload);
-    Ok(serde_json::to_string(&line)?)
+    // The library escapes only the controls of ASCII.
+    Ok(printable_in_file(&serde_json::to_string(&line)?).into_owned())
 }
 
 /// Inserts UTF-8 text unchanged, and other bytes as base64 with another key.

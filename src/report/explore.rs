@@ -7,6 +7,7 @@ use comfy_table::Table;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use semver::Version;
 
+use super::junit::to_xml;
 use super::markdown::{code_block, escape, markdown_table};
 use super::text_table;
 use crate::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
@@ -78,7 +79,7 @@ pub(crate) fn exploration_junit(summary: &Summary<'_>) -> Result<String, Seriali
     }
     let mut report = Report::new("lifeboat exploration");
     report.add_test_suite(suite);
-    report.to_string()
+    to_xml(&report)
 }
 
 fn headline(summary: &Summary<'_>) -> String {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
+use super::printable::printable_in_file;
 use super::runs::RunsReport;
 use crate::checker::Run;
 use crate::matrix::SkippedDrill;
@@ -29,8 +30,13 @@ impl RunsReport<'_> {
             suite.add_test_cases(skipped.map(skipped_case));
             report.add_test_suite(suite);
         }
-        report.to_string()
+        to_xml(&report)
     }
+}
+
+/// The library leaves characters such as U+FFFF, with which the file is not well formed.
+pub(super) fn to_xml(report: &Report) -> Result<String, quick_junit::SerializeError> {
+    Ok(printable_in_file(&report.to_string()?).into_owned())
 }
 
 fn version_of(drill: &SkippedDrill) -> &str {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
+use super::junit::to_xml;
 use crate::model::TestResult;
 use crate::restore_test::{Check, CheckResult, RestoreTest};
 
@@ -26,7 +27,7 @@ pub fn restore_test_as_junit(
         suite.add_test_cases(stream.checks.iter().map(test_case));
         report.add_test_suite(suite);
     }
-    report.to_string()
+    to_xml(&report)
 }
 
 fn test_case(check: &Check) -> TestCase {

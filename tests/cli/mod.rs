@@ -10,6 +10,7 @@ mod machine;
 mod pip;
 mod scenario_mistakes;
 mod terminal;
+mod unprintable;
 mod usage;
 mod version;
 mod wrong_files;

@@ -9,6 +9,7 @@ mod tests;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value, json};
 
+use super::junit::to_xml;
 use super::markdown::{code_block, escape, escape_around_code, markdown_table};
 use super::text_table;
 use crate::qualify::{List, Qualification, Topic};
@@ -117,9 +118,7 @@ pub(crate) fn junit(qualification: &Qualification) -> Result<String, SerializeEr
     }
     let mut suite = TestSuite::new(format!("nats-server {from} to {to}"));
     suite.add_test_cases(cases);
-    Report::new("lifeboat qualify")
-        .add_test_suite(suite)
-        .to_string()
+    to_xml(Report::new("lifeboat qualify").add_test_suite(suite))
 }
 
 fn test_names(topic: &Topic<'_>) -> Vec<String> {

@@ -146,10 +146,13 @@ pub(crate) fn absolute(path: impl AsRef<Path>) -> String {
     absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
-/// Whether a character could control a terminal, or change the direction of its text.
+/// Whether a character could control a terminal or change the direction of its text, or is forbidden in XML.
 pub fn is_unprintable(character: char) -> bool {
     let changes_direction = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    changes_direction || (character.is_control() && !matches!(character, '\n' | '\t'))
+    let is_noncharacter = matches!(character, '\u{fffe}' | '\u{ffff}');
+    changes_direction
+        || is_noncharacter
+        || (character.is_control() && !matches!(character, '\n' | '\t'))
 }
 
 /// Quotes a word of a command that users paste into a shell. The shell builds unprintable characters from their bytes.
