@@ -44,6 +44,47 @@ async fn packed_and_dated_backups_are_not_called_damaged() {
     }
 }
 
+#[test]
+fn a_backup_below_the_path_or_in_a_packed_file_is_named() {
+    let lifeboat = Lifeboat::new();
+    let home = lifeboat.home.path();
+    for directory in ["deep/host/2026", "snapshots", "zipped"] {
+        std::fs::create_dir_all(home.join(directory)).unwrap();
+    }
+    let account = root().join(ACCOUNT_BACKUP);
+    symlink(&account, home.join("deep/host/2026/nightly")).unwrap();
+    let pattern = format!("{}/*/stream.*.s2", account.display());
+    let archive = glob::glob(&pattern).unwrap().next().unwrap().unwrap();
+    std::fs::copy(archive, home.join("snapshots/S.snapshot")).unwrap();
+    let mut packed = tar::Builder::new(File::create(home.join("snapshots.tar")).unwrap());
+    packed
+        .append_dir_all("all", home.join("snapshots"))
+        .unwrap();
+    packed.finish().unwrap();
+    std::fs::write(home.join("zipped/b.zip"), b"PK\x03\x04").unwrap();
+    std::fs::write(home.join("b.tar.zst"), b"\x28\xb5\x2f\xfd").unwrap();
+
+    for command in ["verify", "info"] {
+        for (path, advice) in [
+            ("deep", "name one of them: deep/host/2026/nightly"),
+            ("snapshots", "name one of them: snapshots/S.snapshot"),
+            ("snapshots.tar", "unpack it with `tar xf`"),
+            ("zipped", "b.zip: it is packed; unpack it with `unzip`"),
+            ("zipped/b.zip", "unpack it with `unzip`"),
+            ("b.tar.zst", "unpack it with `zstd -d`"),
+        ] {
+            let error = lifeboat.call(&[command, path]).expect_code(2).stderr;
+            assert!(
+                error.contains(advice) && !error.contains("salvage"),
+                "{error}"
+            );
+        }
+    }
+    for named in ["deep/host/2026/nightly", "snapshots/S.snapshot"] {
+        let _sound = lifeboat.call(&["verify", named]).expect_code(0);
+    }
+}
+
 #[rstest]
 #[case("--context")]
 #[case("--creds")]

@@ -14,6 +14,7 @@ use super::document::read_document;
 use super::durability::write_together;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
+use super::nested::Nested;
 use super::packed::{check_unpacked, is_store};
 use super::staging::replace_json;
 use crate::files::{self, LOST_AND_FOUND};
@@ -23,6 +24,8 @@ use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
 const VERSION: u32 = 1;
 /// The most backups that an error names.
 const MAX_NAMED_BACKUPS: usize = 7;
+/// The most files of a wrong directory that are searched for a packed backup.
+const MAX_EXAMINED_FILES: usize = 32;
 
 /// What an account had, and what was saved of it (`lifeboat-account.json`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -261,9 +264,28 @@ pub(super) fn check_no_collection(path: &Path) -> Result<()> {
     } else if is_store(path) {
         "it is a server's store, not a backup; `lifeboat salvage STORE --out DIR` turns it into one"
     } else {
-        return Ok(());
+        return check_nothing_nested(path);
     };
     Err(OfflineError::invalid(path.display(), reason))
+}
+
+/// Rejects a directory that has backups only further down, in files with other names, or in packed files.
+fn check_nothing_nested(path: &Path) -> Result<()> {
+    // An account whose streams all lack `backup.json` is damaged.
+    let has_stream = |name: &String| files::has_stream(&path.join(name));
+    let has_streams = || list_directory(path).is_ok_and(|(names, _)| names.iter().any(has_stream));
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_unfinished = name.starts_with(files::PARTIAL_PREFIX);
+    if is_unfinished || files::has_stream(path) || AccountFiles::is_account(path) || has_streams() {
+        return Ok(());
+    }
+    let nested = Nested::search(path, AccountFiles::is_account);
+    if nested.backups.is_empty() {
+        let mut files = nested.other_files.iter().take(MAX_EXAMINED_FILES);
+        return files.try_for_each(|file| check_unpacked(file));
+    }
+    let choice = describe_choice(&nested.backups);
+    Err(OfflineError::invalid(path.display(), &choice))
 }
 
 /// Lists the backups of accounts and systems in a directory that is no backup itself, such as one for each night.

@@ -20,6 +20,7 @@ mod hasher;
 mod info;
 mod manifest;
 mod messages;
+mod nested;
 mod notes;
 mod of_drill;
 mod ownership;

@@ -175,7 +175,8 @@ impl Search {
         };
         let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
         paths.sort_unstable();
-        if let Err(error) = AccountFiles::open(directory)
+        if AccountFiles::is_account(directory)
+            && let Err(error) = AccountFiles::open(directory)
             && error.is_unsupported()
         {
             self.unsupported.get_or_insert(error);
