@@ -14,6 +14,7 @@ mod embedded;
 mod explore;
 mod faults;
 mod init;
+mod init_runbooks;
 mod lab;
 mod lab_clients;
 mod limits;

@@ -23,9 +23,9 @@ pub use config::{Account, account_of_login};
 use config::{ConfiguredAccess, ConfiguredUser};
 pub use jwt::read_jwt;
 pub(crate) use jwt::{bar_of, permissions_of};
-pub use scripts::{MAX_SCRIPTS, Scripts};
 pub(crate) use saved_commands::insert_secrets;
 pub use saved_commands::{command_name, remove_secrets};
+pub use scripts::{MAX_SCRIPTS, Scripts};
 pub(crate) use secrets::Secrets;
 
 /// The users and the TLS of production.
@@ -208,8 +208,18 @@ impl Access {
         Some((user, user.bar?))
     }
 
-    pub(crate) fn has_permissions(&self) -> bool {
-        self.users().any(|user| user.stand_in.permissions.is_some())
+    /// Whether a user of this account has permissions, which the drill's own user of that account would not meet.
+    pub(crate) fn has_permissions(&self, account: &Account) -> bool {
+        self.users()
+            .any(|user| user.account == *account && user.stand_in.permissions.is_some())
+    }
+
+    /// Returns the user that a triage should take, if the system account has users with permissions.
+    pub fn system_user_for_triage(&self) -> Option<&User> {
+        self.users()
+            .filter(|user| user.account == Account::System && user.bar.is_none())
+            .min_by_key(|user| user.stand_in.permissions.is_some())
+            .filter(|_| self.has_permissions(&Account::System))
     }
 
     pub(crate) fn names(&self) -> Vec<&str> {

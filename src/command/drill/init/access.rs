@@ -64,6 +64,8 @@ pub(super) async fn discover_access(
         discovery.follow_selected_context();
     }
 
+    discovery.add_system_context();
+
     for user in options.backup_user.iter().chain(&options.restore_user) {
         discovery
             .users
@@ -137,6 +139,15 @@ impl Discovery<'_> {
                 "the users of these contexts are unknown, or of other accounts: {}; if a script needs one, add it to `contexts`",
                 unknown.join(", ")
             )]);
+        }
+    }
+
+    /// The context `lifeboat-system` has the drill's own user, so the permissions of production would stay unchecked.
+    fn add_system_context(&mut self) {
+        if let Some(user) = self.users.system_user_for_triage() {
+            let entry = Table::from_iter([(String::from("user"), user.name.as_str().into())]);
+            let name = String::from("lifeboat-system");
+            self.found.contexts.insert(name, entry.into());
         }
     }
 

@@ -165,7 +165,7 @@ pub(super) fn describe(clue: &Clue) -> String {
             "a chunk reached no server; in a cluster, the first chunk can lose a race with the server's subscription, so let the runbook repeat the restore",
         ),
         Clue::DrillUser => String::from(
-            "permissions were not checked, because the command used the drill's own user; name its user with `user` in the step",
+            "permissions were not checked, because the command used the drill's own user; name its user with `user` in the step, or in `contexts` for a context such as lifeboat-system",
         ),
         Clue::ReplacedLogin => String::from(
             "permissions were not checked, because the drill does not know the command's user; set `config` or `credentials` in [cluster]",

@@ -40,8 +40,9 @@ impl Entrance {
         let node_url = node.client_url().map_err(not_run)?;
         if !self.addresses.lock().contains_key(&node_url) {
             let (access, clues) = (Arc::clone(&self.access), Arc::clone(&self.clues));
+            let system_user = cluster.system_credentials().user.clone();
             let address = TappedProxies::bind_with_login(1, self.login(cluster), move || {
-                Box::new(Witness::new(&access, &clues))
+                Box::new(Witness::new(&access, &clues, &system_user))
             });
             let address = address.await.map_err(not_run)?;
             address.lead_to(&[node]).map_err(not_run)?;

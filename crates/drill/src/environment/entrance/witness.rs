@@ -12,7 +12,7 @@ use memchr::memmem;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::access::Access;
+use crate::access::{Access, Account};
 use crate::history::{Clue, Denial};
 use crate::traffic::jetstream::parse_denial;
 use lifeboat_archive::internal::protocol::{Frame, FrameReader, Message};
@@ -58,6 +58,8 @@ pub(super) struct Witness {
 struct Conversation {
     access: Arc<Access>,
     clues: Arc<Clues>,
+    /// The name of the drill's own user of the system account.
+    system_user: String,
     /// The name of the user in production.
     user: String,
     /// The subject that a server has named for the chunks of the last restore.
@@ -67,7 +69,7 @@ struct Conversation {
 }
 
 impl Witness {
-    pub(super) fn new(access: &Arc<Access>, clues: &Arc<Clues>) -> Self {
+    pub(super) fn new(access: &Arc<Access>, clues: &Arc<Clues>, system_user: &str) -> Self {
         clues.has_connected.store(true, Ordering::Relaxed);
         Self {
             from_client: Some(FrameReader::default()),
@@ -75,6 +77,7 @@ impl Witness {
             conversation: Conversation {
                 access: Arc::clone(access),
                 clues: Arc::clone(clues),
+                system_user: system_user.to_owned(),
                 user: String::new(),
                 chunk_subject: String::new(),
                 chunk_reply: Vec::new(),
@@ -157,6 +160,11 @@ fn chunk_subject(response: &Message<'_>) -> Option<String> {
 impl Conversation {
     fn log_in(&mut self, json: &[u8]) {
         let login: Value = serde_json::from_slice(json).unwrap_or_default();
+        let account = if login["user"] == self.system_user {
+            Account::System
+        } else {
+            Account::Streams
+        };
         match self
             .access
             .users()
@@ -166,7 +174,7 @@ impl Conversation {
                 name: user.name.clone(),
             }),
             Some(user) => self.user.clone_from(&user.name),
-            None if login["user"].is_string() && self.access.has_permissions() => {
+            None if login["user"].is_string() && self.access.has_permissions(&account) => {
                 self.clues.add(Clue::DrillUser)
             }
             None => {}
@@ -218,7 +226,7 @@ mod tests {
     #[test]
     fn a_restore_is_delayed_and_a_lost_chunk_is_noted() {
         let clues = Arc::default();
-        let mut witness = Witness::new(&Arc::default(), &clues);
+        let mut witness = Witness::new(&Arc::default(), &clues, "sys");
         let send_chunk = |witness: &mut Witness| {
             witness.client_sent(b"PUB chunks reply 1\r\nx\r\n");
             witness.intercept(
