@@ -18,7 +18,7 @@ pub(crate) use capacity::StoreLimits;
 use drills::Drills;
 pub(crate) use drills::System;
 pub(crate) use files::StarterFile;
-use files::scripts;
+use files::{repair_script, scripts};
 pub(crate) use release::{NEXT_OVERRIDES, OVERRIDES, StarterRelease, release_files};
 pub(crate) use upgrades::{Stage, stage_file};
 
@@ -38,11 +38,14 @@ pub(crate) fn starter_files(
         system,
         streams: &streams,
     };
+    let context = system.access.starter_context.as_deref();
+    let deleted_stream = drills.deleted_stream();
+    let repair = deleted_stream.is_some().then(|| repair_script(context));
     let all = [
         drills.lost_node(),
         drills.lost_replica(),
         Some(drills.lost_cluster()),
-        drills.deleted_stream(),
+        deleted_stream,
         Some(drills.upgrade()),
     ];
     // A JSON string is valid YAML.
@@ -54,7 +57,8 @@ pub(crate) fn starter_files(
     Ok(all
         .into_iter()
         .flatten()
-        .chain(scripts(&streams, system.access.starter_context.as_deref()))
+        .chain(scripts(&streams, context))
+        .chain(repair)
         .chain([workflow])
         .collect())
 }

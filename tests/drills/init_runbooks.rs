@@ -7,7 +7,10 @@ use rstest::rstest;
 use crate::support::{Called, Lifeboat};
 
 fn init(lifeboat: &Lifeboat, options: &[&str]) {
-    let streams = lifeboat.scenario("streams.json", r#"{"name": "ORDERS", "subjects": ["orders.>"]}"#);
+    let streams = lifeboat.scenario(
+        "streams.json",
+        r#"{"name": "ORDERS", "subjects": ["orders.>"]}"#,
+    );
     let command = ["drill", "init", "d", "--definitions", &streams];
     let _written = lifeboat.call(&[&command, options].concat()).expect_code(0);
 }
@@ -35,6 +38,31 @@ accounts {{
     );
     let config = lifeboat.scenario("nats.conf", &config);
     let users = ["--backup-user", "operator", "--restore-user", "operator"];
-    init(&lifeboat, &[&["--server-config", &config], &users[..]].concat());
+    init(
+        &lifeboat,
+        &[&["--server-config", &config], &users[..]].concat(),
+    );
+    let _passed = run_drill(&lifeboat).expect_code(0);
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_drill_says_that_it_needs_an_unpacked_backup() {
+    let lifeboat = Lifeboat::new();
+    init(&lifeboat, &[]);
+    let directory = lifeboat.home.path().join("d");
+    let packing = r#"#!/bin/sh
+lifeboat backup account "$TMPDIR/b" && tar -C "$TMPDIR/b" -czf "$1.tgz" ."#;
+    fs::write(directory.join("backup.sh"), packing).unwrap();
+    let report = run_drill(&lifeboat).expect_code(10).stdout;
+    assert!(report.contains("unpack it in repair.sh"), "{report}");
+
+    let repair = fs::read_to_string(directory.join("repair.sh")).unwrap();
+    let unpacking = "set -eu\nmkdir \"$1\" && tar -C \"$1\" -xf \"$1.tgz\"";
+    fs::write(
+        directory.join("repair.sh"),
+        repair.replace("set -eu", unpacking),
+    )
+    .unwrap();
     let _passed = run_drill(&lifeboat).expect_code(0);
 }

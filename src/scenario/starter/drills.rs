@@ -8,12 +8,12 @@ use serde_json::{Map, json};
 
 use super::access::StarterAccess;
 use super::capacity::{Capacity, Placed, StoreLimits};
-use super::files::{StarterFile, read_streams};
+use super::files::{REPAIR_SCRIPT_NAME, StarterFile, read_streams};
 use super::parts::{
     Outline, lose_first_node, nightly_backup, plain, replace_victim, run, settle, step, under_load,
     upgrade, with_runbook,
 };
-use crate::model::{StreamSource, quote};
+use crate::model::StreamSource;
 use crate::spec::{Diagnostic, StreamSpec};
 use lifeboat_drill::internal::scenario::{Document, TypedStep};
 
@@ -158,10 +158,7 @@ impl Drills<'_> {
             .find(|stream| stream.source == StreamSource::Publishers && !is_copied(&stream.name))?;
 
         let access = &self.system.access;
-        let context = quote(access.starter_context.as_deref().unwrap_or("lifeboat"));
-        let command = format!(
-            r#"cd "$LIFEBOAT_WORK" && lifeboat triage --apply --yes --allow gone-for-good --backups nightly --sys-context lifeboat-system --context {context}"#
-        );
+        let command = format!(r#"./{REPAIR_SCRIPT_NAME} "$LIFEBOAT_WORK/nightly""#);
         let recovery = json!({ "command": command, "restores": "nightly", "within": "5m", "user": access.restore_login.user() });
         let steps = vec![
             nightly_backup(&access.backup_login),

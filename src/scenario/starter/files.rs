@@ -16,6 +16,18 @@ const RESTORE_SCRIPT: &str = r#"#!/bin/sh
 # Restores the streams that are missing or empty. Stop the publishers first. Replace it with your own script.
 set -eu
 lifeboat restore account "$1" --replace-empty"#;
+pub(super) const REPAIR_SCRIPT_NAME: &str = "repair.sh";
+const REPAIR_SCRIPT: &str = r#"#!/bin/sh
+# Brings a deleted stream back while its clients run. If your backup.sh packs or uploads the backup, first unpack it to "$1" here.
+set -eu
+if [ -z "$(find "$1/" -name backup.json 2>/dev/null)" ]; then
+    echo "the triage needs a directory of 'lifeboat backup account'; if backup.sh packs it, unpack it in repair.sh" >&2
+    exit 2
+fi
+backups=$(cd "$1" && pwd)
+# The triage saves the streams that it replaces in its current directory.
+cd "$(dirname "$1")"
+lifeboat triage --apply --yes --allow gone-for-good --backups "$backups" --sys-context lifeboat-system"#;
 const WITH_COPIES: &str = " --with-copies
 # CAUTION: --with-copies also sets healthy mirrors and sources of a lost stream back to the backup. Their newer messages are
 # then only in the directory that the command prints. Without the option, these copies can skip new messages.";
@@ -49,6 +61,15 @@ pub(super) fn scripts(streams: &[StreamSpec], context: Option<&str>) -> [Starter
         name: name.to_owned(),
         text,
     })
+}
+
+/// The script of the drill `deleted-stream`.
+pub(super) fn repair_script(context: Option<&str>) -> StarterFile {
+    let context = quote(context.unwrap_or("lifeboat"));
+    StarterFile {
+        name: REPAIR_SCRIPT_NAME.to_owned(),
+        text: format!("{REPAIR_SCRIPT} --context {context}\n"),
+    }
 }
 
 /// Returns the streams of a drill in this directory that begins with these lines.
