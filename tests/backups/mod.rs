@@ -9,6 +9,8 @@ pub(crate) mod bounded;
 mod busy;
 mod cli_recordings;
 mod config_files;
+mod config_updates;
+mod config_values;
 mod damage;
 mod eviction;
 mod hidden;

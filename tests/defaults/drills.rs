@@ -13,6 +13,7 @@ cases! {
 cases! {
     safe_drills:
     host_tools_are_refused,
+    crlf_in_a_script_is_named,
     #[ignore = "slow"]
     restore_may_destroy_nothing,
     loss_by_a_second_fault_is_not_blamed_on_the_restore,
@@ -23,6 +24,7 @@ cases! {
     #[ignore = "slow"]
     unknown_user_is_inconclusive,
     artifacts_have_no_secret,
+    artifacts_have_no_argument_of_a_command,
     service_saves_no_secret,
     #[ignore = "slow"]
     exactly_once_needs_the_work,
