@@ -2,6 +2,7 @@ package lifeboat
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 )
 
@@ -121,10 +122,7 @@ func (c Config) scenario() (Fields, error) {
 // merged returns a new map, because parallel tests can share a Config.
 func merged(fields, additions Fields) Fields {
 	all := Fields{}
-	for _, part := range []Fields{fields, additions} {
-		for name, value := range part {
-			all[name] = value
-		}
-	}
+	maps.Copy(all, fields)
+	maps.Copy(all, additions)
 	return all
 }

@@ -2,6 +2,7 @@ package lifeboat
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,10 +41,7 @@ type lab struct {
 }
 
 func startLab() (*lab, error) {
-	program := os.Getenv("LIFEBOAT")
-	if program == "" {
-		program = "lifeboat"
-	}
+	program := cmp.Or(os.Getenv("LIFEBOAT"), "lifeboat")
 	l := &lab{process: exec.Command(program, "lab", "up", "--stdio")}
 	l.process.Stderr = &l.progress
 	// In its own session, it survives a kill of the test's process group, and can still

@@ -17,7 +17,7 @@ async def main() -> None:
                 await jetstream.publish("shipments.new", order.data)
                 await order.ack()
         # Without this, the worker exits while its consumer is being restored, and the drill fails.
-        except (Error, asyncio.TimeoutError):
+        except Error, TimeoutError:
             await asyncio.sleep(0.1)
 
 

@@ -34,7 +34,7 @@ func placeOrders(t *testing.T, drill *lifeboat.Drill, orders int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for number := 0; number < orders; number++ {
+	for range orders {
 		if _, err := jetStream.Publish("orders.new", []byte("paid")); err != nil {
 			t.Fatal(err)
 		}
@@ -138,7 +138,7 @@ func TestFailingStep(t *testing.T) {
 }
 
 func inParallel(t *testing.T, test func(t *testing.T, drill *lifeboat.Drill, number int)) {
-	for number := 0; number < parallelTests; number++ {
+	for number := range parallelTests {
 		number := number
 		t.Run(strconv.Itoa(number), func(t *testing.T) {
 			t.Parallel()

@@ -1,24 +1,19 @@
 """A drill from its start to its result."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Literal
+from typing import Literal, Self
 
 from ._errors import DrillFailed, Error, StepFailed
-from ._failure import attach, describe, is_failure
+from ._failure import describe, is_failure
 from ._items import Item, batches
 from ._lab import PROTOCOL, Lab
 from ._results import Result, Status, read_result, read_status
 from ._steps import Steps
 from ._values import FilePath, Json, absolute
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 
 def drill(
@@ -147,7 +142,7 @@ class Drill(Steps):
             if exception is None and self._result is None and not self._is_abandoned:
                 await self.finish()
             elif exception and is_failure(exception) and self._result is None:
-                attach(exception, await self._explain_failure())
+                exception.add_note(await self._explain_failure())
         finally:
             self._running().close()
 

@@ -1,7 +1,5 @@
 """The exceptions. Test runners report an `AssertionError` as a failed test."""
 
-from __future__ import annotations
-
 from ._results import Result
 
 

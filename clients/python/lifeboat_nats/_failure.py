@@ -1,9 +1,6 @@
 """What a drill adds to the failure of a test."""
 
-from __future__ import annotations
-
 import asyncio
-import sys
 from collections import deque
 from pathlib import Path
 
@@ -32,10 +29,3 @@ def describe_log(path: Path) -> str:
         warnings = (line for line in log if any(level in line for level in LOG_LEVELS))
         last = deque((line for line in warnings if HARMLESS not in line), LOG_LINES)
     return "\n  ".join([f"log: {path}", *map(str.rstrip, last)])
-
-
-def attach(exception: BaseException, text: str) -> None:
-    if sys.version_info >= (3, 11):
-        exception.add_note(text)
-    else:
-        print(text, file=sys.stderr)

@@ -1,13 +1,10 @@
 """Encodes the payloads or IDs that a test reports."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Mapping
-from typing import Union
 from uuid import UUID
 
-Item = Union[bytes, str, int, UUID]
+Item = bytes | str | int | UUID
 """The exact payload of a message, or an ID that its payload or headers contain."""
 
 # A request has at most 1 MiB.

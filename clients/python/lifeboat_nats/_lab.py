@@ -1,7 +1,5 @@
 """The process of `lifeboat lab up --stdio`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import importlib.metadata

@@ -1,7 +1,5 @@
 """A drill for tests without an event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools
@@ -10,14 +8,9 @@ import os
 import threading
 from collections.abc import Coroutine, Iterator
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Self
 
 from ._drill import Drill
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-T = TypeVar("T")
 
 
 class SyncDrill:
@@ -68,7 +61,7 @@ class SyncDrill:
         return call
 
 
-def block_on(coroutine: Coroutine[Any, Any, T]) -> T:
+def block_on[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Leaves the event loop of the calling thread alone, whether it runs or not."""
     __tracebackhide__ = True
     future = asyncio.run_coroutine_threadsafe(coroutine, background_loop(os.getpid()))

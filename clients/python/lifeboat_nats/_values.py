@@ -1,17 +1,15 @@
 """Writes Python values as a scenario has them."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterable, Mapping
 from datetime import timedelta
-from typing import Any, Union
+from typing import Any
 
 Json = dict[str, Any]
-Duration = Union[float, timedelta, str]
+Duration = float | timedelta | str
 """Seconds, a `timedelta`, or a text such as `"30s"`."""
-FilePath = Union[str, "os.PathLike[str]"]
+FilePath = str | os.PathLike[str]
 
 
 def duration_text(duration: Duration | None) -> str | None:

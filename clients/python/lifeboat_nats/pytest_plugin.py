@@ -4,8 +4,6 @@ The marker `lifeboat` takes the arguments of `lifeboat_nats.drill`. Unlike that
 function, the fixtures accept a test that publishes nothing, or leaves a node down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from typing import Any
 
@@ -46,7 +44,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any]:
     report = (yield).get_result()
     if report.skipped:
         setattr(item, SKIPPED, True)

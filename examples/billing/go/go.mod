@@ -1,6 +1,6 @@
 module shop
 
-go 1.19
+go 1.27
 
 require (
 	github.com/nats-io/nats.go v1.56.0

@@ -47,8 +47,7 @@ func (s *Shop) Start(url string) (err error) {
 		return err
 	}
 	s.isBilled = map[string]bool{}
-	s.worker.Add(1)
-	go s.work(orders)
+	s.worker.Go(func() { s.work(orders) })
 	return nil
 }
 
@@ -78,7 +77,7 @@ func (s *Shop) Stop() {
 
 // TakeOrders returns when the stream has stored all orders.
 func (s *Shop) TakeOrders(count int) error {
-	for number := 0; number < count; number++ {
+	for number := range count {
 		if err := s.takeOrder(fmt.Sprintf("order-%d", number)); err != nil {
 			return err
 		}
@@ -87,8 +86,8 @@ func (s *Shop) TakeOrders(count int) error {
 }
 
 func (s *Shop) takeOrder(id string) (err error) {
-	order := []byte(fmt.Sprintf(`{"id": %q, "cents": 995}`, id))
-	for attempt := 0; attempt < attempts; attempt++ {
+	order := fmt.Appendf(nil, `{"id": %q, "cents": 995}`, id)
+	for range attempts {
 		// With this ID, the stream recognizes a retry.
 		if _, err = s.js.Publish("orders.new", order, nats.MsgId(id)); err == nil {
 			return nil
@@ -99,7 +98,6 @@ func (s *Shop) takeOrder(id string) (err error) {
 }
 
 func (s *Shop) work(orders *nats.Subscription) {
-	defer s.worker.Done()
 	for !s.billing.IsClosed() {
 		// The consumer delivers an unacknowledged order again.
 		if s.billNext(orders) != nil {

@@ -1,7 +1,5 @@
 """A worker that bills each order once, in PostgreSQL. It knows nothing of Lifeboat."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -14,7 +12,7 @@ from nats.aio.msg import Msg
 RETRY_DELAY = 0.5
 # A third of the consumer's ack_wait.
 HEARTBEAT = 1.0
-NATS_ERRORS = (nats.errors.Error, asyncio.TimeoutError)
+NATS_ERRORS = (nats.errors.Error, TimeoutError)
 # Without TLS, a drill can recognize the calls of one order.
 DATABASE_URL = f"postgresql://{os.environ['DATABASE']}/?sslmode=disable"
 # The unique key makes a repeat harmless.
@@ -35,7 +33,7 @@ class Worker:
     async def handle(self, message: Msg) -> None:
         try:
             order = json.loads(message.data)["order"]
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             await message.term()
             return
         job = asyncio.create_task(self.bill(order))

@@ -1,7 +1,5 @@
 """A shop that takes orders, and bills each one once. It knows nothing of Lifeboat."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -16,7 +14,7 @@ TIMEOUT = 1.0
 RETRY_DELAY = 0.2
 # Enough for an election, even if each attempt fails at once.
 ATTEMPTS = 200
-ERRORS = (nats.errors.Error, asyncio.TimeoutError)
+ERRORS = (nats.errors.Error, TimeoutError)
 
 
 class Shop:

@@ -72,9 +72,7 @@ func (app *App) start() {
 // repeat starts a worker that ends between two calls, so that it acknowledges what it has processed.
 func (app *App) repeat(rate float64, work func(number int) error) {
 	interval := time.Duration(float64(time.Second) / rate)
-	app.workers.Add(1)
-	go func() {
-		defer app.workers.Done()
+	app.workers.Go(func() {
 		for number := 0; ; number++ {
 			report(work(number))
 			select {
@@ -83,7 +81,7 @@ func (app *App) repeat(rate float64, work func(number int) error) {
 			case <-time.After(interval):
 			}
 		}
-	}()
+	})
 }
 
 func report(err error) {

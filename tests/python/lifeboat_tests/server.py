@@ -1,7 +1,5 @@
 """Runs nats-server on loopback, without the harness of Lifeboat."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -1,7 +1,5 @@
 """Prints the slowest tests of nextest's JUnit files: `slowest FILE ...`."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import NamedTuple

@@ -10,8 +10,6 @@ const MAX_LINE: usize = 88;
 
 const HEAD: &str = r#""""The steps of scenario files as methods."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from typing import Literal

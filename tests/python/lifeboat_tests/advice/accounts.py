@@ -1,7 +1,5 @@
 """Follows the advice to change the configuration or the JWT of an account."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start

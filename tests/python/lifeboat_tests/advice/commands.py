@@ -1,7 +1,5 @@
 """Pastes the commands of a triage, which have to reach its servers with its logins."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Follows the advice to delete a consumer, or to create it again."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

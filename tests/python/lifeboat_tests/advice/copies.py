@@ -1,7 +1,5 @@
 """Follows the remedies for mirrors and sources whose upstream goes back."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

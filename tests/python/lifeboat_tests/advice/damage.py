@@ -1,7 +1,5 @@
 """Follows the remedies for a stream that a server of a cluster does not start."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

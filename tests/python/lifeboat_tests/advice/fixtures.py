@@ -1,7 +1,5 @@
 """Servers and requests that several cases need."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -9,8 +9,6 @@
 Unlike the CLI, it has no default server and no selected context.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import base64
@@ -75,7 +73,7 @@ async def connect(arguments: argparse.Namespace) -> Client:
 async def request(client: Client, subject: str, body: str, replies: int) -> None:
     inbox = await client.subscribe(client.new_inbox())
     await client.publish(subject, body.encode(), inbox.subject)
-    with suppress(asyncio.TimeoutError):
+    with suppress(TimeoutError):
         for _ in range(replies or sys.maxsize):
             response = await inbox.next_msg(TIMEOUT_SECONDS)
             if (response.headers or {}).get("Status") == NO_RESPONDERS:

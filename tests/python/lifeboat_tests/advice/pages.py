@@ -1,7 +1,5 @@
 """Follows emergency pages, with the commands that they show."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Follows the refusals of a restore that advise other settings."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Pastes commands into a shell that has the stand-in for `nats`."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

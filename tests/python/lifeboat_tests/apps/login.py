@@ -23,7 +23,7 @@ async def main() -> None:
     client = await nats.connect(address, reconnect_time_wait=0.1, **options)
     jetstream = client.jetstream()
     while True:
-        with contextlib.suppress(Error, asyncio.TimeoutError):
+        with contextlib.suppress(Error, TimeoutError):
             await jetstream.publish("orders.new", b"order" * 20000, timeout=1)
         await asyncio.sleep(0.01)
 

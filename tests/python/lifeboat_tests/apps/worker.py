@@ -15,7 +15,7 @@ from nats.js import JetStreamContext
 
 async def publish(jetstream: JetStreamContext) -> None:
     while True:
-        with contextlib.suppress(Error, asyncio.TimeoutError):
+        with contextlib.suppress(Error, TimeoutError):
             await jetstream.publish("orders.new", b"order", timeout=1)
         await asyncio.sleep(0.01)
 
@@ -26,7 +26,7 @@ async def consume(jetstream: JetStreamContext, stop: asyncio.Event) -> None:
         try:
             for message in await orders.fetch(20, timeout=0.5):
                 await message.ack()
-        except (Error, asyncio.TimeoutError):
+        except Error, TimeoutError:
             await asyncio.sleep(0.05)
 
 

@@ -3,8 +3,6 @@
 It is also the oracle. It counts each bill itself, and knows nothing of Lifeboat.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Services that mishandle an error, in ways that a single failed call does not show."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

@@ -1,7 +1,5 @@
 """Runs `examples/billing/postgres` with a real PostgreSQL, which is also the oracle."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

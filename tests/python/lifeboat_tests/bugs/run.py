@@ -3,8 +3,6 @@
 The exit code is 1 unless every run has the expected result and the right counts.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

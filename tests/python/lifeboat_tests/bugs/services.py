@@ -4,8 +4,6 @@ Each has the mistake of a published bug, as its report describes it. Where the r
 names no cause, the service has a usual one for that symptom.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -164,9 +162,8 @@ async def stops_pulling_after_deployment(shop: Shop) -> None:
     is_stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, is_stopped.set)
     await is_stopped.wait()
-    # Before Python 3.12, `wait_for` can swallow a cancellation.
-    while worker.cancel():
-        await asyncio.sleep(0.01)
+    worker.cancel()
+    await asyncio.wait([worker])
     if not shop.is_fixed:
         await shop.js.delete_consumer("ORDERS", "billing")
     await shop.client.close()
@@ -180,7 +177,7 @@ async def keeps_stale_cache(shop: Shop) -> None:
         with contextlib.suppress(*ERRORS):
             watcher = await bucket.watchall()
             while shop.client.stats["reconnects"] == reconnects:
-                with contextlib.suppress(asyncio.TimeoutError):
+                with contextlib.suppress(TimeoutError):
                     if entry := await watcher.updates(RETRY_DELAY):  # type: ignore[no-untyped-call]
                         await bill(entry.key)
         if not shop.is_fixed:

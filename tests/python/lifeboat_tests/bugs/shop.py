@@ -1,7 +1,5 @@
 """What the services share: their streams, their calls, and a correct worker."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -18,7 +16,7 @@ from nats.js.api import ConsumerConfig
 
 ACK_WAIT = 2
 RETRY_DELAY = 0.2
-NATS_ERRORS = (nats.errors.Error, asyncio.TimeoutError)
+NATS_ERRORS = (nats.errors.Error, TimeoutError)
 ERRORS = (*NATS_ERRORS, OSError)
 
 Work = Callable[[Msg], Awaitable[None]]

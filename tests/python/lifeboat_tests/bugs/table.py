@@ -1,7 +1,5 @@
 """The fault that has to find each mistake, and the words that name its cause."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -4,8 +4,6 @@ Both start four servers, publish 200 messages to a stream with three replicas, k
 wipe a follower, remove it, and wait for its replacement. Only the drill checks them.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """What the cases have in common."""
 
-from __future__ import annotations
-
 import nats
 from lifeboat_nats import Drill
 

@@ -1,7 +1,5 @@
 """Tests that have to pass."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from datetime import timedelta
@@ -92,7 +90,7 @@ async def test_ignored_failure_of_a_step_fails_the_drill() -> None:
 
 
 async def test_timeout_during_a_step_stops_the_servers() -> None:
-    with pytest.raises(asyncio.TimeoutError):
+    with pytest.raises(TimeoutError):
         async with one_node() as drill:
             assert is_listening(drill.url)
             await asyncio.wait_for(drill.run_for("5m"), 0.2)
@@ -103,7 +101,7 @@ async def test_timeout_during_a_step_stops_the_servers() -> None:
 async def test_cancelled_request_does_not_get_the_next_response() -> None:
     async with one_node() as drill:
         await place_orders(drill, 1)
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(drill.run_for(timedelta(seconds=0.5)), 0.1)
         assert await drill.leader("ORDERS") == "n1"
 

@@ -4,8 +4,6 @@
 with itself twice: in this many sequences, and in a quarter of them.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import subprocess

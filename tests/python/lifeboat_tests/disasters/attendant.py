@@ -1,7 +1,5 @@
 """Answers the questions of `triage --apply`. It knows only which servers are lost."""
 
-from __future__ import annotations
-
 import asyncio
 import enum
 import random

@@ -1,7 +1,5 @@
 """Reads streams and consumers with the plain client."""
 
-from __future__ import annotations
-
 import base64
 import json
 from dataclasses import dataclass
@@ -24,10 +22,8 @@ class Message:
     def parse(cls, message: Json) -> Message:
         parts = (base64.b64decode(message.get(part, "")) for part in ("hdrs", "data"))
         ids = find_ids(b" ".join(parts))
-        # Python 3.10 reads only three or six digits of a second.
-        second, _, fraction = message["time"].removesuffix("Z").partition(".")
-        stored_at = datetime.fromisoformat(f"{second}+00:00").timestamp()
-        return cls(min(ids, default=""), stored_at + float(f"0.{fraction}0"))
+        stored_at = datetime.fromisoformat(message["time"]).timestamp()
+        return cls(min(ids, default=""), stored_at)
 
 
 async def read_messages(shop: Plain, stream: str) -> list[Message]:

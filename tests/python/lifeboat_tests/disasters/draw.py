@@ -1,7 +1,5 @@
 """Draws a system, and what happens to each of its servers."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """Compares the figures `came back` and `kept` of the tally with the ledger."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Records what the clients have done. It shares no code and no rule with Lifeboat."""
 
-from __future__ import annotations
-
 import math
 import re
 import time

@@ -1,7 +1,5 @@
 """Carries out the JSON steps of `triage`. It knows only which servers are lost."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import time

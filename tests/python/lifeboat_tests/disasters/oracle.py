@@ -1,7 +1,5 @@
 """Checks that a recovery has kept what the disaster has left, or has named the loss."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re
@@ -95,7 +93,7 @@ class Oracle:
                 await self.check_service(stream, remains.get(stream))
                 if stream in checks:
                     await checks[stream]()
-            except (AssertionError, Error, asyncio.TimeoutError) as error:
+            except (AssertionError, Error, TimeoutError) as error:
                 self.report(stream, repr(error))
 
     def check_messages(self, stream: str, expected: Remains) -> Iterator[str]:

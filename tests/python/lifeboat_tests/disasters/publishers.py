@@ -1,7 +1,5 @@
 """Clients that keep publishing, whatever the plans say about streams in files."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

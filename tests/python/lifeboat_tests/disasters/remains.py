@@ -1,7 +1,5 @@
 """Finds what a disaster has left on disks, in running servers, and in the backup."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Starts the servers of a disaster, and breaks them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time
@@ -101,7 +99,7 @@ class Site(Servers):
     async def try_login(self, name: str) -> Plain | None:
         urls = [self.processes[node].url for node in self.awake_nodes()]
         options = {"user": name, "password": f"secret-{name}", "error_cb": ignore}
-        with contextlib.suppress(Error, OSError, asyncio.TimeoutError):
+        with contextlib.suppress(Error, OSError, TimeoutError):
             if urls:
                 connecting = nats.connect(urls, allow_reconnect=False, **options)
                 return Plain(name, await asyncio.wait_for(connecting, 2))

@@ -1,7 +1,5 @@
 """Parses the last table of the tally in the output of `triage --apply`."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Keeps the output of `triage --apply`, with the times at which it was written."""
 
-from __future__ import annotations
-
 import asyncio
 import select
 import time

@@ -1,7 +1,5 @@
 """Finds out what each stream lacked before the recovery repaired it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -46,7 +44,7 @@ class Witness:
 
     async def look_at(self, shop: Plain, stream: str) -> None:
         """A stream without a leader does not respond."""
-        with contextlib.suppress(asyncio.TimeoutError):
+        with contextlib.suppress(TimeoutError):
             now = time.time()
             messages = await asyncio.wait_for(read_messages(shop, stream), READ_SECONDS)
             sighting = Sighting(now, {message.id for message in messages})

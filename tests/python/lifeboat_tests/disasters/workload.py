@@ -1,7 +1,5 @@
 """Creates the account, and works with it before and after its backup."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

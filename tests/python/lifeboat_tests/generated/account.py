@@ -1,7 +1,5 @@
 """Draws an account and its clients."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any, Literal

@@ -1,7 +1,5 @@
 """The Python application of `case.json`. It logs its deliveries in `received.jsonl`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools
@@ -10,10 +8,10 @@ import os
 import signal
 import time
 import zlib
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Callable, TextIO
+from typing import TextIO
 
 import nats
 from nats.aio.client import Client
@@ -52,7 +50,7 @@ class App:
         for number in itertools.count():
             if self.stop.is_set():
                 return
-            with contextlib.suppress(Error, asyncio.TimeoutError):
+            with contextlib.suppress(Error, TimeoutError):
                 await work(number)
             await asyncio.sleep(1 / rate)
 
@@ -94,7 +92,7 @@ class App:
         await self.repeat(work, consumer.rate)
 
     async def follow(self, stream: Stream, consumer: Consumer) -> None:
-        with contextlib.suppress(Error, asyncio.TimeoutError):
+        with contextlib.suppress(Error, TimeoutError):
             await self.manager.subscribe(
                 stream.config["subjects"][0],
                 stream=stream.name,

@@ -1,7 +1,5 @@
 """Draws a case, and writes it as a scenario with its scripts."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

@@ -4,8 +4,6 @@ Each case starts it several times, and importing nats-py would cost more CPU tim
 all of its requests.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os
@@ -90,7 +88,7 @@ class Client:
                 problems = [error for error in errors if error["code"] != NOT_FOUND]
                 if not problems:
                     return [{} if "error" in each else each for each in responses]
-            except socket.timeout as error:
+            except TimeoutError as error:
                 problems = [error]
                 self.connect()
             if time.monotonic() > deadline:

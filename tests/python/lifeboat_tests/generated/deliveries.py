@@ -1,7 +1,5 @@
 """Finds harm in what the application has processed, across all lives of a consumer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from lifeboat_tests.generated.account import Consumer, Stream

@@ -4,8 +4,6 @@ Each rule reports only what no right recovery explains. The rules also run for r
 runbooks, which tests the generator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from lifeboat_tests.generated.account import Consumer, Json, Stream

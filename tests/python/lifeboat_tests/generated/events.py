@@ -1,7 +1,5 @@
 """What happens to a system over weeks, and the record of the states that it had."""
 
-from __future__ import annotations
-
 import json
 import random
 import shutil

@@ -1,7 +1,5 @@
 """Five servers and MinIO on loopback, with links that can be cut."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

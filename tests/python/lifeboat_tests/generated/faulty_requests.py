@@ -8,8 +8,6 @@ There is one exception. If updates stop working while the old stream is saved, n
 can return its subjects. It must keep its messages, and a repetition must succeed.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -5,8 +5,6 @@ requests of a replacement. A plain client has to find every stream whole each ti
 The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -1,12 +1,10 @@
 """Lists the mistakes that a runbook can make in an account."""
 
-from __future__ import annotations
-
 import json
 import shlex
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import Any, Callable
+from typing import Any
 
 from lifeboat_tests.generated.account import Account, Consumer, Stream
 from lifeboat_tests.generated.runbook import (

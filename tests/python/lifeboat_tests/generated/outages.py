@@ -3,8 +3,6 @@
 The variables LIFEBOAT and LIFEBOAT_MINIO name the binaries. It needs Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

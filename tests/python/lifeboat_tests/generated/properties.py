@@ -4,11 +4,9 @@ With exit code 0, what is restored is a state that the account had, apart from t
 differences that the command has announced. The truth is what a plain client has read.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from lifeboat_tests.generated.client import Json
 from lifeboat_tests.generated.events import Events, Source
@@ -83,7 +81,7 @@ class Properties:
         preload = self.wrong_clock if is_behind else ""
         result = system.call("backup account --repo repo", OWN, preload)
         require(result.code in (0, 10, 12), f"point: {result.text}")
-        now = datetime.now(timezone.utc).isoformat().replace("+00:00", "Z")
+        now = datetime.now(UTC).isoformat().replace("+00:00", "Z")
         point = Point(result.output["point"]["number"], before, system.read(OWN), now)
         self.events.log[-1] += f" {point.number}" + ", clock behind" * is_behind
         self.losses = [

@@ -1,7 +1,5 @@
 """Reads what the witness and the application have recorded during a case."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

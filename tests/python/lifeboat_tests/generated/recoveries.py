@@ -3,8 +3,6 @@
 The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Draws a right runbook. Its lines run in `sh`, in the work directory of the drill."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 from typing import Literal

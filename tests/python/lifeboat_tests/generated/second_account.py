@@ -1,7 +1,5 @@
 """Gives a case a second account, which mirrors a stream of the first."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A real server with accounts that have the same streams, and what clients find there."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

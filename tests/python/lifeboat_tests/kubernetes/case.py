@@ -1,7 +1,5 @@
 """What a case needs to write and run drills on the test cluster."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

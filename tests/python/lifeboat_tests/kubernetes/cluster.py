@@ -4,8 +4,6 @@ Its programs come from Debian and conda-forge, and are unpacked into a temporary
 directory. The machine needs Docker, apt-get and micromamba.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import io
@@ -29,7 +27,10 @@ DEBIAN = (
     "base-files bash dash coreutils findutils sed grep mount util-linux iproute2 openssl "
     "libgcc-s1 containerd runc containernetworking-plugins busybox-static age"
 )
-CONDA = "kubernetes-server kubernetes-node kubernetes-client etcd coredns minio-server"
+CONDA = """
+    kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3
+    etcd=3.4.16 coredns=1.8.4 minio-server=2025.01.20.14.49.07
+"""
 ARCHITECTURE = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
 
 

@@ -1,7 +1,5 @@
 """Drills whose results are known."""
 
-from __future__ import annotations
-
 import json
 
 from lifeboat_tests.kubernetes.case import Case, Json, until

@@ -3,8 +3,6 @@
 nats-server and MinIO listen on the loopback of the node, so the pods get its network.
 """
 
-from __future__ import annotations
-
 import json
 import re
 

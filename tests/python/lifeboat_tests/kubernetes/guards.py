@@ -1,7 +1,5 @@
 """What drills and sweeps must not touch."""
 
-from __future__ import annotations
-
 import json
 import re
 

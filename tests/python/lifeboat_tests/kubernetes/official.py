@@ -1,7 +1,5 @@
 """Drills of the chart of the NATS project, whose directory is in NATS_CHART."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Drills of values as teams have them in production, and of mistakes in them."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What operators and applications do to a healthy system. None of it loses data."""
 
-from __future__ import annotations
-
 import asyncio
 
 from lifeboat_tests.months.shop import SECOND, Shop, in_seconds

@@ -1,7 +1,5 @@
 """MQTT devices with clean sessions, whose state the server deletes when they leave."""
 
-from __future__ import annotations
-
 import asyncio
 
 CONNECT, SUBSCRIBE, DISCONNECT = 0x10, 0x82, 0xE0

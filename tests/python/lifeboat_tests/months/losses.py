@@ -1,7 +1,5 @@
 """Real losses. Each destroys messages that a stream would have kept."""
 
-from __future__ import annotations
-
 import shutil
 
 from lifeboat_tests.months.shop import Shop

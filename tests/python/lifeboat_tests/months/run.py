@@ -3,8 +3,6 @@
 The variable LIFEBOAT names the binary. The months take turns with the server versions.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os
@@ -82,7 +80,7 @@ async def run_month(month: Month, jobs: asyncio.Semaphore) -> None:
         try:
             async with Site(path, month.version) as site:
                 await live_through(month, site)
-        except (AssertionError, Error, OSError, RuntimeError, ValueError):
+        except AssertionError, Error, OSError, RuntimeError, ValueError:
             month.alarms.append(traceback.format_exc())
     reports = ", ".join(report.value for report in month.reports)
     line = f"month {month.number} from {month.version}; {month.loss}: {reports}"

@@ -1,12 +1,10 @@
 """The streams of an ordinary account, and the daily work of its clients."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from random import Random
 
 from lifeboat_tests.months import devices
@@ -71,7 +69,7 @@ STREAMS = {
 
 
 def in_seconds(seconds: int) -> str:
-    return (datetime.now(timezone.utc) + timedelta(seconds=seconds)).isoformat()
+    return (datetime.now(UTC) + timedelta(seconds=seconds)).isoformat()
 
 
 class Shop:

@@ -1,7 +1,5 @@
 """A cluster of three nodes with MQTT, which can restart and upgrade while it works."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The jobs with which a team watches its cluster, and what they have reported."""
 
-from __future__ import annotations
-
 import enum
 import re
 import shutil

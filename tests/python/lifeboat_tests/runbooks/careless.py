@@ -4,8 +4,6 @@ The argument is `confined`, `unprivileged`, `unconfined` or `unsupported`. Witho
 confinement, each script has to do its harm, which shows that the test would notice.
 """
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

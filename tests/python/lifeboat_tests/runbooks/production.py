@@ -1,7 +1,5 @@
 """Three servers with TLS and separate users, and a client that knows their content."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

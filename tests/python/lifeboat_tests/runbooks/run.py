@@ -4,8 +4,6 @@ The arguments are names of runbooks; by default all run. The exit code is 1 unle
 both verdicts are right, and each failure begins with its cause.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """Runbooks in several styles. Each one with a cause has one mistake."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 SAVE = 'lifeboat backup account "$1"'

@@ -4,8 +4,6 @@ For each fault of the client on one node, it separates the service's time from t
 Then the whole list runs on three nodes.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

@@ -1,7 +1,5 @@
 """The mistakes, each as replacements in the sources of both services."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 PYTHON_PUBLISH = 'self.js.publish("orders.new", order, headers=headers)'

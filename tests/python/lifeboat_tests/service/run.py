@@ -3,8 +3,6 @@
 The exit code is 1 unless every run has the expected result.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,8 +1,5 @@
 """One server, a stream that the client has created, and that client."""
 
-from __future__ import annotations
-
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -31,7 +28,7 @@ class Shop:
             await self.js.publish("orders.new", order.encode())
 
     async def place_in_vain(self, order: str, **headers: str) -> None:
-        with contextlib.suppress(asyncio.TimeoutError):
+        with contextlib.suppress(TimeoutError):
             await self.js.publish(
                 "orders.new", order.encode(), TIMEOUT, headers=headers or None
             )

@@ -1,7 +1,5 @@
 """Steps on the streams and buckets that a service has created."""
 
-from __future__ import annotations
-
 import lifeboat_nats
 import nats
 

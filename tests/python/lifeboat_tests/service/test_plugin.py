@@ -1,7 +1,5 @@
 """The fixtures, in suites that pytest runs as a user would."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

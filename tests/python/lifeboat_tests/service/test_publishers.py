@@ -1,7 +1,5 @@
 """What becomes of messages on their way into a stream."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

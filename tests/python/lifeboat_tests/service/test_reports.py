@@ -1,7 +1,5 @@
 """Work that a test reports by ID, and services that finish later or elsewhere."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import uuid

@@ -1,7 +1,5 @@
 """The faults of a service that the drill starts, with orders that the test publishes."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

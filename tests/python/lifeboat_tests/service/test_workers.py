@@ -1,7 +1,5 @@
 """What becomes of messages on their way through a worker."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

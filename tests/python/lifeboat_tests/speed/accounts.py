@@ -1,7 +1,5 @@
 """What the account holds while its commands are timed, and what goes wrong in it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ It takes the arguments of `lifeboat`: `backup|restore account DIRECTORY --contex
 It uses a socket, because a client library in Python would be the bottleneck.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

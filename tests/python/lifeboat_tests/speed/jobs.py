@@ -3,8 +3,6 @@
 `b` is a backup of the account from before, and `repo` a repository. `out` is empty.
 """
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Awaitable, Callable

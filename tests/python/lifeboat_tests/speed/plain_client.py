@@ -4,8 +4,6 @@
 `create DIRECTORY --context NAME` creates the streams and consumers of `config save`.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import base64

@@ -3,8 +3,6 @@
 It publishes one message at a time to the stream that is saved. It prints one table.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import statistics

@@ -4,8 +4,6 @@ It prints one table in Markdown. A ratio compares with a plain client in the sam
 The variable LIFEBOAT names the binary, which should be a release build. It needs GNU time.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

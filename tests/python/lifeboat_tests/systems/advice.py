@@ -1,7 +1,5 @@
 """Cases of `audit` and `triage` with several accounts."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Cases about what a replacement leaves after a wipe, a kill or the loss of a node."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

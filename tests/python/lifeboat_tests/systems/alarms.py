@@ -1,10 +1,8 @@
 """A loss or an obstacle that an audit or a triage knows of sets its exit code."""
 
-from __future__ import annotations
-
 import asyncio
 import json
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, start, update
@@ -141,7 +139,7 @@ async def old_backup_with_newer_messages_is_stale(path: Path) -> None:
         await shop.create("ORDERS")
         await servers.expect(0, "backup stream ORDERS b --context shop")
         manifest = path / "b/lifeboat.json"
-        taken_at = datetime.now(timezone.utc) - timedelta(days=8)
+        taken_at = datetime.now(UTC) - timedelta(days=8)
         aged = json.loads(manifest.read_text()) | {"taken_at": taken_at.isoformat()}
         manifest.write_text(json.dumps(aged))
         await servers.expect(0, AUDIT)

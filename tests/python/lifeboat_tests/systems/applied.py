@@ -1,7 +1,5 @@
 """`triage --apply` asks before it destroys anything, and ends with a healthy system."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A backup that can lack something does not exit with 0."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Cases of `backup system`, `restore system` and `restore test`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

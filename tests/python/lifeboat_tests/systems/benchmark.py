@@ -5,8 +5,6 @@ streams, each with a consumer and 100 messages of 1 KiB, on one server with an o
 It needs GNU time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

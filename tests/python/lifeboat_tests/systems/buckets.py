@@ -1,7 +1,5 @@
 """Cases of the buckets and queues of a client library, whose later writes can hide a loss."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

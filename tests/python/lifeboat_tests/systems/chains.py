@@ -1,7 +1,5 @@
 """Recoveries in which ALL sources ORDERS and PAY, and ARCHIVE mirrors ALL."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, shop_servers, start

@@ -1,7 +1,5 @@
 """`restore consumer` brings a position back, or says why that would skip or drop messages."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

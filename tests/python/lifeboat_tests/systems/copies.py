@@ -1,7 +1,5 @@
 """Cases of mirrors and sources whose upstream in another account has gone back."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Iterable

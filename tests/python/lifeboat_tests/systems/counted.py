@@ -1,7 +1,5 @@
 """Repairs by hand end with the same tally as `triage --apply`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Deletions that are intended, or that may be: none raises an alarm twice."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

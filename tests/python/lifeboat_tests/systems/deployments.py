@@ -1,7 +1,5 @@
 """Systems as they are deployed: with leaf nodes, many users, and limits of servers."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

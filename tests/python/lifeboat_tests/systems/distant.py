@@ -1,7 +1,5 @@
 """Commands keep many requests in flight, and still keep the order and continue."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import os

@@ -1,7 +1,5 @@
 """The backup of a drill's cluster reaches other servers only with an option."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

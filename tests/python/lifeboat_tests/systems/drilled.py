@@ -6,8 +6,6 @@ JSON says, and nothing else. The checkers of the drill judge every acknowledged 
 `python -m lifeboat_tests.systems.drilled [NAME ...]` runs the named disasters, or all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

@@ -1,7 +1,5 @@
 """A recovery or an acceptance ends the alarms, and hides no later loss."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Queues whose limits evict jobs, or do not. Some are purged between two backups."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

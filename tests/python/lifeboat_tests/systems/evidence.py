@@ -1,7 +1,5 @@
 """What the definitions of streams and consumers show, in directories and repositories."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, start, update

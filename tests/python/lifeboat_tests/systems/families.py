@@ -1,7 +1,5 @@
 """`triage --apply` repairs a stream together with its copies, by one plan."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

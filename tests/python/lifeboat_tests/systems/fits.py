@@ -3,8 +3,6 @@
 A restore may succeed only if the copy then gets each message of its upstream once.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections import Counter

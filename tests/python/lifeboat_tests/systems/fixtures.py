@@ -1,7 +1,5 @@
 """Streams and clients that several cases need."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """An audit or a triage that could have missed a loss does not exit with 0."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

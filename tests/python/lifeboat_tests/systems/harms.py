@@ -1,7 +1,5 @@
 """A restore that would harm other data avoids that harm, or is refused."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A healthy account raises no alarm, although no option accepts anything."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import signal

@@ -1,7 +1,5 @@
 """Generated buckets with copies, of which some are rolled back. A model says what each lacks."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Another client changes a stream at a known moment of its backup or its restore."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.systems.limited import ACCOUNT, edit, publish_random, read_account

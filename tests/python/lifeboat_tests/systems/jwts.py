@@ -1,7 +1,5 @@
 """Keys and JWTs of an operator, its accounts and their users."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import json

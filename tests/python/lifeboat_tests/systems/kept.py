@@ -1,7 +1,5 @@
 """In doubt, repairs deliver again, and repositories keep their points."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Servers with storage limits, and what a plain client finds in their only account."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

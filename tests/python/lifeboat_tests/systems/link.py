@@ -3,8 +3,6 @@
 As a program, it prints its port: `python -m lifeboat_tests.systems.link PORT SECONDS`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Cases of copies whose links to their upstreams have changed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.systems.advice import cases_of

@@ -1,7 +1,5 @@
 """Cases in which a loss and ordinary operation leave the same traces."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.systems.limited import ACCOUNT

@@ -3,8 +3,6 @@
 The oracle is the list of what was done. The variable SEED selects other streams.
 """
 
-from __future__ import annotations
-
 import asyncio
 import glob
 import itertools

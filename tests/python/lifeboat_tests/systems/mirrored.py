@@ -1,7 +1,5 @@
 """A recovery takes from a mirror what its upstream has lost, and says what it can't know."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import SHOP, add_worker, consume, start

@@ -1,7 +1,5 @@
 """Cases in which copies and their upstreams are saved or restored at different moments."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A restore with `--keep-newer`, and `republish`, lose no message and repeat none."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -4,8 +4,6 @@ A restore may succeed only if the copy then gets each message of its upstream on
 holds for a repeated restore too.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from random import Random

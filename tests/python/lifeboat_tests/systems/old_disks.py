@@ -1,7 +1,5 @@
 """Repairs after a disk was rolled back, and a purge that filters could hide."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

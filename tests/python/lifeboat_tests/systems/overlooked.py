@@ -1,7 +1,5 @@
 """Losses that leave the counts of a stream plausible are found, and their repair ends."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

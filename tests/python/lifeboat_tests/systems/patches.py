@@ -1,7 +1,5 @@
 """Cases about defects and behaviours that differ between patches of nats-server."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Cases in which the requests of a restore do not reach the servers."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,29 +1,24 @@
 """A plain client of one account. It shares no code with Lifeboat."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from nats.aio.client import Client
 from nats.errors import Error
 
 from lifeboat_tests.systems.jwts import Json
 
-T = TypeVar("T")
 
-
-async def until(probe: Callable[[], Awaitable[T]], seconds: int = 60) -> T:
+async def until[T](probe: Callable[[], Awaitable[T]], seconds: int = 60) -> T:
     """Repeats a probe while it fails."""
     deadline, pause = time.monotonic() + seconds, 0.005
     while True:
         try:
             return await probe()
-        except (AssertionError, Error, OSError, asyncio.TimeoutError):
+        except AssertionError, Error, OSError, TimeoutError:
             if time.monotonic() > deadline:
                 raise
         await asyncio.sleep(pause)

@@ -1,7 +1,5 @@
 """Ordinary situations in which the plan of `triage` has to be right."""
 
-from __future__ import annotations
-
 import resource
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Cases of `backup system --repo`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

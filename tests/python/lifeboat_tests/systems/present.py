@@ -1,7 +1,5 @@
 """With `--keep-newer`, the present wins: its settings, values and finished work stay."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A login whose requests a test sees first, and can reject in place of the server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """`republish` stores the saved message in the right stream, and removes no other one."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Generated buckets that clients use and compact. Some are purged, and then grow again."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

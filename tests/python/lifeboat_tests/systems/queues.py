@@ -1,7 +1,5 @@
 """Cases of mirrors and sources whose upstream is a queue, or a mirror itself."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

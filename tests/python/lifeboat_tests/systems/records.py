@@ -1,7 +1,5 @@
 """Cases in which only the record of a system's backup shows a loss, or the JWT of an account changes."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A login whose requests of one kind get no response."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

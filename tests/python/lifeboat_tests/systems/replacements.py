@@ -1,7 +1,5 @@
 """Cases in which the copy of a queue is replaced, deleted or saved at a bad moment."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from pathlib import Path

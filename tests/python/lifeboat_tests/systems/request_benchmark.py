@@ -4,8 +4,6 @@ A client sends `STREAM.INFO` at a fixed rate. The backup runs with and without t
 to subscribe, in turns: `python -m lifeboat_tests.systems.request_benchmark`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import statistics

@@ -1,7 +1,5 @@
 """Servers on which the user `ops` of the only account has limited permissions."""
 
-from __future__ import annotations
-
 import json
 import signal
 from pathlib import Path

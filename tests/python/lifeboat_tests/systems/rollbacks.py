@@ -1,7 +1,5 @@
 """Cases of streams that have gone back, and whose new messages hide that."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from base64 import b64decode

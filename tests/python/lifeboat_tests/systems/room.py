@@ -1,7 +1,5 @@
 """Restores and replacements on servers that have little room, or reject a stream."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

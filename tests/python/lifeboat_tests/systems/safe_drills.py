@@ -1,7 +1,5 @@
 """A scenario that omits a field gets its safe value, and a drill saves no secret."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
@@ -36,7 +34,7 @@ async def main():
                 if "forward" in sys.argv:
                     await js.publish("shop.billed", order.data)
                 await order.ack()
-        except asyncio.TimeoutError:
+        except TimeoutError:
             pass
 
 asyncio.run(main())

@@ -1,7 +1,5 @@
 """Saved positions, salvages and extractions report what they can't vouch for."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

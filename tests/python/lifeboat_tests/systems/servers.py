@@ -1,7 +1,5 @@
 """Real servers on loopback with several accounts, in a file or of an operator."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """`triage --apply` after a server or an earlier recovery has stopped half way."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A restore that can't bring everything back exits with the true code, and says why."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

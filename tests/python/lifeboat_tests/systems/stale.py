@@ -1,7 +1,5 @@
 """Cases in which an upstream, a surviving disk or the backups are not the expected ones."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

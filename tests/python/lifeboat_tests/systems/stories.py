@@ -1,13 +1,11 @@
 """The first lines of a triage say what has happened, when, and through whom."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
 import re
 import signal
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import nats
@@ -96,7 +94,7 @@ async def expect_requests(servers: Servers) -> None:
     shop = await servers.login("shop")
     await fill(shop)
     writer = await Writer(servers).start()
-    began = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+    began = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     await cause_accidents(shop)
     await writer.wait_for("[incident]", 4)
     await writer.stop()
@@ -301,7 +299,7 @@ async def purge_of_a_busy_bucket_is_no_compaction(path: Path) -> None:
 async def forge_purge(shop: Plain, stream: str) -> None:
     announcement = {
         "id": "forged",
-        "timestamp": datetime.now(timezone.utc).isoformat(),
+        "timestamp": datetime.now(UTC).isoformat(),
         "subject": f"$JS.API.STREAM.PURGE.{stream}",
         "response": json.dumps({"success": True, "purged": 5}),
     }

@@ -1,7 +1,5 @@
 """The tally at the end of `triage --apply` equals the ledger of a plain client."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """Runs a command on a terminal, and answers its questions as a person would."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -39,7 +37,7 @@ class Terminal:
         try:
             await asyncio.wait_for(is_readable.wait(), SILENCE_SECONDS)
             text = os.read(self.descriptor, 1 << 16).decode(errors="replace")
-        except asyncio.TimeoutError as error:
+        except TimeoutError as error:
             raise AssertionError(f"no output after:\n{self.output}") from error
         except OSError:
             text = ""

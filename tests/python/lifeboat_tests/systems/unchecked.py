@@ -1,7 +1,5 @@
 """A missing stream returns with the permissions that the `nats` CLI needs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume

@@ -1,11 +1,9 @@
 """`restore keys` and `restore objects` undo deletions, and leave later writes alone."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from nats.js.api import ObjectMeta, ObjectMetaOptions
@@ -20,7 +18,7 @@ CHUNK = 128 << 10
 
 
 def now() -> str:
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()
 
 
 async def contents(bucket: KeyValue) -> dict[str, bytes | None]:
@@ -220,7 +218,7 @@ async def schedule_that_has_fired_is_not_published_again(path: Path) -> None:
         js = shop.client.jetstream()
         await shop.create("PAY", allow_msg_schedules=True, allow_rollup_hdrs=True)
         await js.publish("PAY.other", b"other")
-        due = datetime.now(timezone.utc) + timedelta(seconds=5)
+        due = datetime.now(UTC) + timedelta(seconds=5)
         headers = {
             "Nats-Schedule": f"@at {due:%Y-%m-%dT%H:%M:%SZ}",
             "Nats-Schedule-Target": "PAY.due",

@@ -1,7 +1,5 @@
 """Wrong or oversized input is refused at once, and reaches no server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

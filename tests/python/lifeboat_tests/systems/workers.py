@@ -1,7 +1,5 @@
 """Clients that keep an account busy, and a login that is far from the server."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
