@@ -20,13 +20,11 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: taiki-e/install-action@v2
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-go@v6
         with:
-          tool: cargo-nextest
-      - name: Install actionlint
-        run: |
-          go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-          echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+          go-version-file: clients/go/go.mod
+          cache: false
       - run: .ci/run
       - uses: actions/upload-artifact@v7
         if: failure()
@@ -42,9 +40,10 @@ jobs:
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-      - uses: taiki-e/install-action@v2
+      - uses: actions/setup-go@v6
         with:
-          tool: cargo-nextest
+          go-version-file: clients/go/go.mod
+          cache: false
       - name: Install the nats CLI
         run: |
           go install github.com/nats-io/natscli/nats@v0.5.0
@@ -83,9 +82,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: taiki-e/install-action@v2
-        with:
-          tool: cargo-nextest
+      - uses: mamba-org/setup-micromamba@v2
       - run: cargo check --locked
       # The quick tests of the clients. Others look for leftover processes in /proc, or need what only Linux has.
       - run: tests/run drills::clients::python drills::lab_clients
@@ -96,5 +93,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: cargo install cargo-deny --locked
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-deny@0.22.3
       - run: cargo deny check

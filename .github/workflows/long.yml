@@ -121,11 +121,11 @@ jobs:
         with:
           name: ${{ inputs.server-artifact }}
           path: .server
-      - if: ${{ !startsWith(matrix.job, 'catalog-') }}
+      - if: startsWith(matrix.job, 'fuzz-')
         uses: taiki-e/install-action@v2
         with:
-          tool: ${{ startsWith(matrix.job, 'fuzz-') && 'cargo-fuzz' || 'cargo-nextest' }}
-      - if: matrix.job == 'outages' || matrix.job == 'macos'
+          tool: cargo-fuzz@0.13.2
+      - if: ${{ !startsWith(matrix.job, 'catalog-') }}
         uses: mamba-org/setup-micromamba@v2
       # This step ends before the job, so that its results so far are uploaded.
       - timeout-minutes: 165

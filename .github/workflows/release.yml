@@ -70,6 +70,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: PyO3/maturin-action@v1
         with:
           args: --release --out dist

@@ -3,6 +3,7 @@
 mod config_reads;
 mod module_graph;
 mod sentences;
+mod tools;
 mod unrun_tests;
 
 use std::fs;

@@ -4,8 +4,6 @@ The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server. 
 directory of the official chart in NATS_CHART, its cases run too.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil
@@ -53,7 +51,7 @@ def main() -> int:
     parser.add_argument("--only", default="", help="a part of the names of the cases")
     parser.add_argument("--repeat", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=3)
-    parser.add_argument("--helm", default="4", help="the version of Helm")
+    parser.add_argument("--helm", default="4.2.0", help="the version of Helm")
     parser.add_argument("--out", type=Path, help="keeps the files of failed cases")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
