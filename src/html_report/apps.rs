@@ -1,6 +1,6 @@
 //! The applications of a drill.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::table;
 use super::format::{number, truncate};
@@ -11,7 +11,7 @@ use lifeboat_drill::internal::summary::delivery_answers;
 const MAX_RANGES: usize = 50;
 const MAX_SUBJECT: usize = 120;
 
-pub(super) fn section(checked: &CheckOutput) -> Markup {
+pub(super) fn section(checked: &CheckOutput) -> Html {
     let apps = &checked.apps;
     html! {
         @if !apps.is_empty() {
@@ -32,11 +32,11 @@ pub(super) fn section(checked: &CheckOutput) -> Markup {
     }
 }
 
-fn list(answers: &[(&str, String)]) -> Markup {
+fn list(answers: &[(&str, String)]) -> Html {
     html! { ul { @for (topic, answer) in answers { li { b { (topic) } ": " (answer) } } } }
 }
 
-fn lost_ranges(app: &AppMetrics) -> Markup {
+fn lost_ranges(app: &AppMetrics) -> Html {
     let header = html! {
         th { "Stream" } th .right { "Lost" } th .right { "Sequences" } th { "First subject" } th { "Expected" }
     };

@@ -1,6 +1,6 @@
 //! The panels of a timeline. They share one time axis, with the faults and recoveries marked across it.
 
-use maud::Markup;
+use maud::Html;
 use plotters::chart::{ChartBuilder, ChartContext};
 use plotters::coord::types::RangedCoordf64;
 use plotters::prelude::{
@@ -70,7 +70,7 @@ impl TimeAxis {
         scale: Scale,
         label: &str,
         draw: impl FnOnce(&mut Panel<'_, '_, '_>) -> DrawResult,
-    ) -> Markup {
+    ) -> Html {
         let (height, top) = match scale {
             Scale::Tracks(tracks) => {
                 let tracks = u32::try_from(tracks.max(1)).unwrap_or(u32::MAX);

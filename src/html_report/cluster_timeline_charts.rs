@@ -1,6 +1,6 @@
 //! The panels of the cluster: leaders, replica lag and node states.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::prelude::Polygon;
 use plotters::style::text_anchor::HPos;
 
@@ -16,7 +16,7 @@ const MAX_TRACKS: usize = 24;
 const MAX_DESCRIBED: usize = 20;
 
 /// Draws the state of every node.
-pub(super) fn nodes(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
+pub(super) fn nodes(axis: &TimeAxis, cluster: &ClusterTimeline) -> Html {
     let nodes = pluralize(cluster.states.len(), "node");
     let label = format!("State of {nodes} over time");
     bars(axis, &cluster.states, &label, |state| match state {
@@ -28,7 +28,7 @@ pub(super) fn nodes(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
 }
 
 /// Draws the leader of the meta group and of each stream.
-pub(super) fn leaders(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
+pub(super) fn leaders(axis: &TimeAxis, cluster: &ClusterTimeline) -> Html {
     let label = format!("Leaders over time: {}", describe_leaders(&cluster.leaders));
     bars(axis, &cluster.leaders, &label, |leader| {
         let style = match leader {
@@ -48,7 +48,7 @@ fn bars<T>(
     tracks: &[Track<T>],
     label: &str,
     appearance: impl Fn(&T) -> (&str, PlotStyle),
-) -> Markup {
+) -> Html {
     let shown = tracks.len().min(MAX_TRACKS);
     let drawn = axis.panel(Scale::Tracks(shown), label, |panel| {
         for (index, track) in tracks.iter().take(shown).enumerate() {
@@ -95,7 +95,7 @@ fn describe_leaders(tracks: &[Track<LeaderState>]) -> String {
 }
 
 /// Draws by how many sequences each replica lags behind.
-pub(super) fn lags(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
+pub(super) fn lags(axis: &TimeAxis, cluster: &ClusterTimeline) -> Html {
     let tracks: Vec<_> = cluster.lags.iter().take(MAX_TRACKS).collect();
     let spans = tracks.iter().flat_map(|track| &track.spans);
     let max = spans.filter_map(|span| span.value).max();
@@ -178,7 +178,7 @@ fn draw_span<T>(
     Ok(())
 }
 
-fn hidden_tracks(tracks: usize) -> Markup {
+fn hidden_tracks(tracks: usize) -> Html {
     let hidden = tracks.saturating_sub(MAX_TRACKS);
     html! {
         @if hidden > 0 { p .muted .sticky { (pluralize(hidden, "more track")) " not shown." } }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest as _, Sha256};
 
 use super::format::{result_class, result_symbol};
@@ -20,8 +20,8 @@ pub(super) struct Document<'a> {
     /// One line for the page's description.
     pub(super) summary: &'a str,
     /// The visible header.
-    pub(super) head: Markup,
-    pub(super) body: Markup,
+    pub(super) head: Html,
+    pub(super) body: Html,
     /// An optional script. The report is complete without it.
     pub(super) script: Option<&'static str>,
     /// The path of the rendered artifacts, if `lifeboat report` can read them.
@@ -30,7 +30,7 @@ pub(super) struct Document<'a> {
 
 impl Document<'_> {
     /// Renders the HTML document.
-    pub(super) fn render(&self) -> Markup {
+    pub(super) fn render(&self) -> Html {
         html! {
             (DOCTYPE)
             html lang="en" {
@@ -42,7 +42,7 @@ impl Document<'_> {
                     meta http-equiv="Content-Security-Policy" content=(content_security_policy(self.script));
                     meta name="description" content=(self.summary);
                     title { (self.title) }
-                    style { (PreEscaped(STYLE)) }
+                    style { (Html::from_already_escaped_const(STYLE)) }
                 }
                 body {
                     (plot_style::patterns())
@@ -58,7 +58,7 @@ impl Document<'_> {
                         }
                     }
                     @if let Some(script) = self.script {
-                        script { (PreEscaped(script)) }
+                        script { (Html::from_already_escaped_const(script)) }
                     }
                 }
             }
@@ -84,7 +84,7 @@ pub(super) fn command_line(arguments: &[&str]) -> String {
 }
 
 /// Renders a result as a coloured badge with its symbol and name.
-pub(super) fn badge(result: TestResult) -> Markup {
+pub(super) fn badge(result: TestResult) -> Html {
     html! {
         span class=(format!("badge {}", result_class(result))) {
             span aria-hidden="true" { (result_symbol(result)) } " " (result)
@@ -93,7 +93,7 @@ pub(super) fn badge(result: TestResult) -> Markup {
 }
 
 /// Renders a metric as a tile. Bad values are highlighted.
-pub(super) fn metric(name: &str, value: &str, is_bad: bool) -> Markup {
+pub(super) fn metric(name: &str, value: &str, is_bad: bool) -> Html {
     html! {
         div .metric .bad[is_bad] {
             dt { (name) }
@@ -103,11 +103,11 @@ pub(super) fn metric(name: &str, value: &str, is_bad: bool) -> Markup {
 }
 
 /// Renders a table that scrolls sideways on narrow screens.
-pub(super) fn table(header: &Markup, rows: &Markup) -> Markup {
+pub(super) fn table(header: &Html, rows: &Html) -> Html {
     html! { div .scroll { table { thead { tr { (header) } } tbody { (rows) } } } }
 }
 
 /// Renders a labelled value of the header.
-pub(super) fn fact(name: &str, value: &Markup) -> Markup {
+pub(super) fn fact(name: &str, value: &Html) -> Html {
     html! { div { dt { (name) } dd { (value) } } }
 }

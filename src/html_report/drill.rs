@@ -2,7 +2,7 @@
 
 use lifeboat_drill::internal::access::remove_secrets;
 use lifeboat_drill::internal::summary::{KUBERNETES, port_forward_note};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::artifacts::RunArtifacts;
 use super::cluster_timeline::ClusterTimeline;
@@ -35,7 +35,7 @@ struct RunInfo {
 }
 
 /// Renders the report.
-pub(super) fn render(run: &RunArtifacts) -> Markup {
+pub(super) fn render(run: &RunArtifacts) -> Html {
     let index = run.history.index();
     let info = run_info(run, &index.server_versions);
     let mut timeline = Timeline::new(&run.history, run.scenario.as_ref());
@@ -148,7 +148,7 @@ fn run_info(run: &RunArtifacts, versions: &[String]) -> RunInfo {
     })
 }
 
-fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
+fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Html {
     let record = run.record.as_ref();
     let scenario = run.scenario.as_ref();
     let elapsed = record.map_or(timeline.end, |record| record.elapsed_seconds);
@@ -175,7 +175,7 @@ fn head(run: &RunArtifacts, info: &RunInfo, timeline: &Timeline) -> Markup {
 }
 
 /// States whether the result was expected, and the known failure.
-fn expectation(record: &Run) -> Markup {
+fn expectation(record: &Run) -> Html {
     let expected = &record.expected;
     html! {
         @if record.is_as_expected() { "Expected result." }
@@ -190,7 +190,7 @@ fn expectation(record: &Run) -> Markup {
 }
 
 /// Lists incomplete artifacts, and differences between the result and the history.
-fn problems(run: &RunArtifacts) -> Markup {
+fn problems(run: &RunArtifacts) -> Html {
     let differences = metrics::differences(run);
     let problems: Vec<_> = run.problems.iter().chain(&differences).collect();
     html! {
@@ -204,7 +204,7 @@ fn problems(run: &RunArtifacts) -> Markup {
 }
 
 /// Renders what was checked of each stream, consumer and application, and what was not.
-fn coverage(parts: &[Coverage]) -> Markup {
+fn coverage(parts: &[Coverage]) -> Html {
     html! {
         @if !parts.is_empty() {
             section id="coverage" {
@@ -234,7 +234,7 @@ fn lost_messages(
     index: &HistoryIndex<'_>,
     model: Option<&Model<'_>>,
     report: &CheckReport,
-) -> Markup {
+) -> Html {
     let Some((scenario, model)) = run.scenario.as_ref().zip(model) else {
         return html! {};
     };
@@ -246,7 +246,7 @@ fn lost_messages(
     losses::section(&losses, &unread, report)
 }
 
-fn steps(timeline: &Timeline) -> Markup {
+fn steps(timeline: &Timeline) -> Html {
     html! {
         section id="steps" {
             h2 { "Steps" }
@@ -266,7 +266,7 @@ fn steps(timeline: &Timeline) -> Markup {
     }
 }
 
-fn step_row(step: &StepSpan) -> Markup {
+fn step_row(step: &StepSpan) -> Html {
     let (is_bad, result) = match &step.result {
         Some(StepResult::Done) => (false, String::from("done")),
         Some(StepResult::Failed { reason }) => (true, format!("✗ failed: {reason}")),
@@ -285,7 +285,7 @@ fn step_row(step: &StepSpan) -> Markup {
     }
 }
 
-fn scenario(run: &RunArtifacts) -> Markup {
+fn scenario(run: &RunArtifacts) -> Html {
     html! {
         section id="scenario" {
             h2 { "Scenario" }
@@ -297,7 +297,7 @@ fn scenario(run: &RunArtifacts) -> Markup {
 
 /// Renders the command that repeats the run. It names the scenario if the program still contains the same one,
 /// and the stored scenario file otherwise.
-fn run_again(run: &RunArtifacts, info: &RunInfo) -> Markup {
+fn run_again(run: &RunArtifacts, info: &RunInfo) -> Html {
     let built_in = Catalog::built_in_with_text(&run.scenario_text);
     let built_in = built_in.map(|source| source.scenario.name);
     let built_in = built_in.filter(|name| *name == info.scenario);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::{Document, fact, metric, table};
 use super::format::{number, pluralize};
@@ -10,7 +10,7 @@ use crate::explore::{Exploration, ExploredDefect, Unfinished};
 use crate::report::rate_text;
 
 /// Renders the report.
-pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
+pub(super) fn render(found: &Exploration, path: &Path) -> Html {
     let defects = pluralize(found.defects.len(), "defect");
     let title = format!("Exploration of nats-server: {defects}");
     let head = html! {
@@ -40,7 +40,7 @@ pub(super) fn render(found: &Exploration, path: &Path) -> Markup {
     .render()
 }
 
-fn unfinished(found: &Exploration) -> Markup {
+fn unfinished(found: &Exploration) -> Html {
     let lines = Unfinished::of(found).lines();
     html! {
         @if !lines.is_empty() {
@@ -53,7 +53,7 @@ fn unfinished(found: &Exploration) -> Markup {
     }
 }
 
-fn metrics(found: &Exploration) -> Markup {
+fn metrics(found: &Exploration) -> Html {
     let runs = found.runs();
     let known = found
         .defects
@@ -76,7 +76,7 @@ fn metrics(found: &Exploration) -> Markup {
     }
 }
 
-fn runs(found: &Exploration) -> Markup {
+fn runs(found: &Exploration) -> Html {
     let header = html! {
         th { "nats-server" } th .right { "Random drills" } th .right { "Failed" }
         th .right { "Inconclusive" }
@@ -92,7 +92,7 @@ fn runs(found: &Exploration) -> Markup {
     html! { section id="runs" { h2 { "Runs" } (table(&header, &rows)) } }
 }
 
-fn known(found: &Exploration) -> Markup {
+fn known(found: &Exploration) -> Html {
     let header = html! { th { "Built-in drill" } th .right { "Failures" } };
     let rows = html! {
         @for (drill, failures) in &found.known {
@@ -102,7 +102,7 @@ fn known(found: &Exploration) -> Markup {
     html! { section id="known" { h2 { "Explained failures" } (table(&header, &rows)) } }
 }
 
-fn inconclusive(found: &Exploration) -> Markup {
+fn inconclusive(found: &Exploration) -> Html {
     let header = html! { th { "Reason" } th .right { "Runs" } };
     let rows = html! {
         @for group in found.inconclusive.groups() {
@@ -112,7 +112,7 @@ fn inconclusive(found: &Exploration) -> Markup {
     html! { section id="inconclusive" { h2 { "Inconclusive runs" } (table(&header, &rows)) } }
 }
 
-fn section(defect: &ExploredDefect) -> Markup {
+fn section(defect: &ExploredDefect) -> Html {
     let header = html! { th { "nats-server" } th .right { "Failed runs" } };
     let rows = html! {
         @for (server, rate) in &defect.rates {

@@ -1,7 +1,7 @@
 //! The findings of a run, and the command that has caused them.
 
 use lifeboat_drill::internal::summary::finding_label;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::format::{pluralize, result_class};
 use crate::checker::{Finding, FindingKind, RunbookFailure};
@@ -10,7 +10,7 @@ use crate::checker::{Finding, FindingKind, RunbookFailure};
 const MAX_FINDING: usize = 1200;
 
 /// Renders all findings, worst first, each with the meaning of its kind.
-pub(super) fn section(findings: &[Finding]) -> Markup {
+pub(super) fn section(findings: &[Finding]) -> Html {
     html! {
         section id="findings" {
             h2 { "Findings" }
@@ -29,7 +29,7 @@ pub(super) fn section(findings: &[Finding]) -> Markup {
     }
 }
 
-pub(super) fn cause(cause: &RunbookFailure) -> Markup {
+pub(super) fn cause(cause: &RunbookFailure) -> Html {
     html! {
         section id="cause" {
             h2 { "Cause" }
@@ -44,7 +44,7 @@ pub(super) fn cause(cause: &RunbookFailure) -> Markup {
 }
 
 /// The meanings of the kinds are left out, because they suggest other causes.
-pub(super) fn consequences(findings: &[Finding]) -> Markup {
+pub(super) fn consequences(findings: &[Finding]) -> Html {
     html! {
         section id="findings" {
             h2 { "Consequences" }
@@ -56,7 +56,7 @@ pub(super) fn consequences(findings: &[Finding]) -> Markup {
     }
 }
 
-fn card(finding: &Finding) -> Markup {
+fn card(finding: &Finding) -> Html {
     html! {
         p .kind { b { (finding.kind.id()) } " " span .muted { (finding_label(finding.result)) } }
         p .detail { (with_code(&finding.text.chars().take(MAX_FINDING).collect::<String>())) }
@@ -64,7 +64,7 @@ fn card(finding: &Finding) -> Markup {
 }
 
 /// Renders the parts between backticks as code.
-pub(super) fn with_code(text: &str) -> Markup {
+pub(super) fn with_code(text: &str) -> Html {
     html! {
         @for (part, is_code) in text.split('`').zip([false, true].into_iter().cycle()) {
             @if is_code { code { (part) } } @else { (part) }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use time::OffsetDateTime;
 
@@ -32,7 +32,7 @@ fn read(run: &Path) -> io::Result<Vec<KubernetesEvent>> {
     )?)?)
 }
 
-pub(super) fn section(run: &Path, start: Option<OffsetDateTime>) -> Markup {
+pub(super) fn section(run: &Path, start: Option<OffsetDateTime>) -> Html {
     let time = |event: &KubernetesEvent| match parse_time(&event.at).zip(start) {
         Some((at, start)) => seconds((at - start).as_seconds_f64().max(0.0)),
         None => event.at.clone(),

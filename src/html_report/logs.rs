@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, PrimitiveDateTime};
 
@@ -216,7 +216,7 @@ pub(super) fn section(
     start: Option<OffsetDateTime>,
     ready_us: Option<u64>,
     timeline: &Timeline,
-) -> Markup {
+) -> Html {
     let start = start.and_then(|start| start_in_log_time(logs, start, ready_us));
     let faults: Vec<f64> = timeline.faults.iter().map(|fault| fault.at).collect();
     html! {
@@ -240,7 +240,7 @@ pub(super) fn section(
     }
 }
 
-fn node(log: &NodeLog, excerpt: &LogExcerpt<'_>) -> Markup {
+fn node(log: &NodeLog, excerpt: &LogExcerpt<'_>) -> Html {
     let relevant = excerpt.lines.len() + excerpt.omitted;
     html! {
         details .log {

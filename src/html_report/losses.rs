@@ -1,6 +1,6 @@
 //! Shows where lost messages were among the acknowledged ones. The pattern often reveals the cause.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::prelude::{Rectangle, ShapeStyle};
 
 use super::format::{number, pluralize, seconds, us_to_seconds};
@@ -69,7 +69,7 @@ fn appearance((lost, total): (usize, usize)) -> (ShapeStyle, i32) {
 }
 
 /// Renders the losses of every stream. `unread` are the streams without a readable replica.
-pub(super) fn section(losses: &[StreamLosses], unread: &[&str], report: &CheckReport) -> Markup {
+pub(super) fn section(losses: &[StreamLosses], unread: &[&str], report: &CheckReport) -> Html {
     let lossy: Vec<_> = losses.iter().filter(|own| !own.lost.is_empty()).collect();
     let metrics = &report.metrics;
     let mut findings = report.findings.iter();
@@ -111,7 +111,7 @@ fn explain_missing(metrics: &Metrics) -> String {
     }
 }
 
-fn stream(losses: &StreamLosses) -> Markup {
+fn stream(losses: &StreamLosses) -> Html {
     let lost = losses.lost.len();
     let expected = losses.lost.iter().filter(|own| own.is_allowed).count();
     html! {
@@ -133,7 +133,7 @@ fn stream(losses: &StreamLosses) -> Markup {
     }
 }
 
-fn legend() -> Markup {
+fn legend() -> Html {
     html! {
         figcaption .legend {
             "Acknowledged messages, oldest first: "
@@ -145,7 +145,7 @@ fn legend() -> Markup {
 }
 
 /// Renders a kind of loss with its first and its last message.
-fn group(kind: FindingKind, lost: &[&LostMessage]) -> Markup {
+fn group(kind: FindingKind, lost: &[&LostMessage]) -> Html {
     let last = lost.last().filter(|_| lost.len() > 1);
     let ends = [("First", lost.first()), ("Last", last)];
     html! {
@@ -166,7 +166,7 @@ fn group(kind: FindingKind, lost: &[&LostMessage]) -> Markup {
     }
 }
 
-fn draw(losses: &StreamLosses) -> Markup {
+fn draw(losses: &StreamLosses) -> Html {
     let columns = columns(losses);
     let label = format!(
         "{}: {} of {} acknowledged messages lost, in the order of acknowledgement",

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::{Document, fact};
 use super::format::{date, drill_id, optional_seconds, percent, pluralize};
@@ -17,7 +17,7 @@ use crate::report::{matrix_counts, skipped_count, skipped_lines};
 const SCRIPT: &str = include_str!("matrix.js");
 
 /// Renders the report.
-pub(super) fn render(table: &Table, skipped: &[SkippedDrill], path: &Path) -> Markup {
+pub(super) fn render(table: &Table, skipped: &[SkippedDrill], path: &Path) -> Html {
     let versions: Vec<_> = table
         .servers
         .iter()
@@ -49,7 +49,7 @@ pub(super) fn render(table: &Table, skipped: &[SkippedDrill], path: &Path) -> Ma
     .render()
 }
 
-fn head(table: &Table, counts: &str) -> Markup {
+fn head(table: &Table, counts: &str) -> Html {
     let runs = table.cells().flat_map(|(_, _, cell)| &cell.history);
     let times: BTreeSet<&str> = runs.map(|run| run.at.as_str()).collect();
     let (first, last) = (times.first(), times.last());
@@ -64,7 +64,7 @@ fn head(table: &Table, counts: &str) -> Markup {
     }
 }
 
-fn versions_section(table: &Table) -> Markup {
+fn versions_section(table: &Table) -> Html {
     html! {
         section id="versions" {
             h2 { "Server versions" }
@@ -93,7 +93,7 @@ fn versions_section(table: &Table) -> Markup {
     }
 }
 
-fn version_row(table: &Table, version: &str) -> Markup {
+fn version_row(table: &Table, version: &str) -> Html {
     let cells = table.rows.iter().filter_map(|row| row.cells.get(version));
     let cells: Vec<&Cell> = cells.collect();
     let count = |matches: fn(&Cell) -> bool| cells.iter().filter(|cell| matches(cell)).count();
@@ -133,7 +133,7 @@ fn version_row(table: &Table, version: &str) -> Markup {
     }
 }
 
-fn unexpected_results(table: &Table) -> Markup {
+fn unexpected_results(table: &Table) -> Html {
     let cells: Vec<_> = table
         .cells()
         .filter(|(_, _, cell)| !cell.is_as_expected())
@@ -149,7 +149,7 @@ fn unexpected_results(table: &Table) -> Markup {
     }
 }
 
-fn unexpected_result(row: &Row, version: &str, cell: &Cell) -> Markup {
+fn unexpected_result(row: &Row, version: &str, cell: &Cell) -> Html {
     let results = cell
         .results()
         .map(|(result, count)| format!("{result} in {count} of {}", pluralize(cell.runs, "run")));
@@ -177,7 +177,7 @@ fn unexpected_result(row: &Row, version: &str, cell: &Cell) -> Markup {
     }
 }
 
-fn drills(table: &Table) -> Markup {
+fn drills(table: &Table) -> Html {
     html! {
         section id="drills" {
             h2 { "Drills" }
@@ -198,7 +198,7 @@ fn drills(table: &Table) -> Markup {
 }
 
 /// Renders the filters, which the script makes visible.
-fn filters(table: &Table) -> Markup {
+fn filters(table: &Table) -> Html {
     let rows = table.rows.iter();
     let guarantees: BTreeSet<_> = rows.map(|row| row.guarantee.as_str()).collect();
     html! {
@@ -226,7 +226,7 @@ fn filters(table: &Table) -> Markup {
     }
 }
 
-fn drill(table: &Table, row: &Row) -> Markup {
+fn drill(table: &Table, row: &Row) -> Html {
     let slowest = matrix_cell::slowest_recovery(row);
     html! {
         tbody id=(drill_id(&row.scenario)) data-name=(row.scenario) data-guarantee=(row.guarantee) {

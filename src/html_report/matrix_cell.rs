@@ -1,6 +1,6 @@
 //! A cell of a matrix, and the list of its runs.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::element::PathElement;
 use plotters::prelude::{Circle, Rectangle};
 
@@ -27,7 +27,7 @@ pub(super) fn slowest_recovery(row: &Row) -> f64 {
 }
 
 /// Renders a cell: its result, recovery times and losses.
-pub(super) fn cell(cell: &Cell, slowest: f64) -> Markup {
+pub(super) fn cell(cell: &Cell, slowest: f64) -> Html {
     html! {
         (result(cell))
         @if cell.history.len() > 1 && cell.recovery_seconds.is_some() {
@@ -39,7 +39,7 @@ pub(super) fn cell(cell: &Cell, slowest: f64) -> Markup {
     }
 }
 
-fn result(cell: &Cell) -> Markup {
+fn result(cell: &Cell) -> Html {
     match cell.result() {
         Some(result) => html! {
             span class=(format!("{}-text", result_class(result))) { (result_symbol(result)) " " (result) }
@@ -60,7 +60,7 @@ fn mixed_results(cell: &Cell) -> String {
 }
 
 /// Marks unexpected results and known failures.
-fn expectation(cell: &Cell) -> Markup {
+fn expectation(cell: &Cell) -> Html {
     let is_expected = cell.is_as_expected();
     if let Some(status) = KnownStatus::of(cell).filter(|_| is_expected) {
         return html! { span .cell-note { "known failure " (status) } };
@@ -80,7 +80,7 @@ fn sparkline(
     max: f64,
     name: &str,
     value: impl Fn(&RunSummary) -> Option<f64>,
-) -> Markup {
+) -> Html {
     let omitted = history.len().saturating_sub(MAX_RUNS);
     let points: Vec<_> = history[omitted..]
         .iter()
@@ -166,7 +166,7 @@ fn scale(share: f64, height: i32) -> i32 {
 }
 
 /// Renders the runs of a cell, with the known failure, the first finding and the losses.
-pub(super) fn history(version: &str, cell: &Cell) -> Markup {
+pub(super) fn history(version: &str, cell: &Cell) -> Html {
     let omitted = cell.history.len().saturating_sub(MAX_RUNS);
     let lost = cell
         .lost
@@ -192,7 +192,7 @@ pub(super) fn history(version: &str, cell: &Cell) -> Markup {
     }
 }
 
-fn run_row(run: &RunSummary) -> Markup {
+fn run_row(run: &RunSummary) -> Html {
     let findings: Vec<_> = run.failed_by.iter().map(|kind| kind.id()).collect();
     html! {
         tr {

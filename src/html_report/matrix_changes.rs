@@ -1,13 +1,13 @@
 //! The comparisons of each server version with the one before it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::format::{drill_id, pluralize};
 use crate::matrix::{ComparedDrill, Comparison, Table, Trend};
 use crate::report::comparison_counts;
 
 /// Renders the comparisons, the newest first.
-pub(super) fn section(table: &Table) -> Markup {
+pub(super) fn section(table: &Table) -> Html {
     let comparisons = Comparison::all(table);
     html! {
         @if !comparisons.is_empty() {
@@ -23,7 +23,7 @@ pub(super) fn section(table: &Table) -> Markup {
     }
 }
 
-fn changes(comparison: &Comparison) -> Markup {
+fn changes(comparison: &Comparison) -> Html {
     html! {
         h3 { (comparison.old) " → " (comparison.new) }
         p { (comparison_counts(comparison)) "." }
@@ -33,7 +33,7 @@ fn changes(comparison: &Comparison) -> Markup {
     }
 }
 
-fn list(name: &str, is_open: bool, drills: &[&ComparedDrill]) -> Markup {
+fn list(name: &str, is_open: bool, drills: &[&ComparedDrill]) -> Html {
     html! {
         @if !drills.is_empty() {
             details .log open[is_open] {

@@ -1,6 +1,6 @@
 //! The metrics of a run, and how they differ from those of its history, which is checked again.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::artifacts::RunArtifacts;
 use super::document::metric;
@@ -11,7 +11,7 @@ use crate::drill::rules;
 use crate::model::TestResult;
 
 /// Renders the metrics of a run as tiles. Its evicted messages include the `consumed` ones.
-pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics, consumed: u64) -> Markup {
+pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics, consumed: u64) -> Html {
     let metrics = &Metrics {
         evicted: report.metrics.evicted.saturating_sub(consumed),
         ..report.metrics.clone()

@@ -1,7 +1,7 @@
 //! Styles and the SVG canvas of plots. Colours are variables of the style sheet, so that one drawing suits
 //! light and dark mode.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use plotters::coord::Shift;
 use plotters::prelude::{
     Color as _, DrawingArea, IntoDrawingArea as _, RGBColor, SVGBackend, ShapeStyle, TextStyle,
@@ -126,7 +126,7 @@ pub(super) fn svg(
     (width, height): (u32, u32),
     label: &str,
     draw: impl FnOnce(&Canvas<'_>) -> DrawResult,
-) -> Markup {
+) -> Html {
     let mut drawn = String::new();
     let result = {
         let canvas = SVGBackend::with_string(&mut drawn, (width, height)).into_drawing_area();
@@ -147,13 +147,13 @@ pub(super) fn svg(
     content = content.replace(" opacity=\"1\"", "");
     html! {
         svg .plot role="img" aria-label=(label) viewBox=(format!("0 0 {width} {height}")) {
-            (PreEscaped(content))
+            (Html::from_already_escaped(content))
         }
     }
 }
 
 /// Renders the definitions of the patterns, which all plots of a page share.
-pub(super) fn patterns() -> Markup {
+pub(super) fn patterns() -> Html {
     html! {
         svg .patterns aria-hidden="true" width="0" height="0" {
             defs {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::{Document, badge, table};
 use super::findings::with_code;
@@ -42,7 +42,7 @@ pub(crate) fn qualification_html(qualification: &Qualification) -> String {
     document.render().into_string()
 }
 
-fn render_entry(entry: &Entry, directory: &Path) -> Markup {
+fn render_entry(entry: &Entry, directory: &Path) -> Html {
     html! {
         p .detail { b { (with_code(&entry.headline())) } }
         @for line in entry.details() { p .detail { (with_code(line)) } }
@@ -53,7 +53,7 @@ fn render_entry(entry: &Entry, directory: &Path) -> Markup {
     }
 }
 
-fn render_drills(qualification: &Qualification) -> Markup {
+fn render_drills(qualification: &Qualification) -> Html {
     let header = html! { @for name in DRILL_COLUMNS { th { (name) } } };
     let rows = html! {
         @for stage in &qualification.stages {
@@ -69,7 +69,7 @@ fn render_drills(qualification: &Qualification) -> Markup {
 }
 
 /// The report is in the `directory`, so its links survive a move of that.
-fn link(file: &Path, directory: &Path) -> Markup {
+fn link(file: &Path, directory: &Path) -> Html {
     let [file, directory] =
         [file, directory].map(|path| std::path::absolute(path).unwrap_or_default());
     let target = file.strip_prefix(directory).unwrap_or(&file).display();

@@ -1,13 +1,13 @@
 //! The content of each replica at the end of a drill.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::document::table;
 use super::format::{number, pluralize};
 use crate::checker::{HistoryIndex, Replica, StreamIndex};
 
 /// Renders a table with a row for each replica.
-pub(super) fn section(index: &HistoryIndex<'_>) -> Markup {
+pub(super) fn section(index: &HistoryIndex<'_>) -> Html {
     let streams = index.streams.values();
     let replicas = streams.flat_map(|stream| {
         let replicas = stream.replicas.iter();
@@ -29,7 +29,7 @@ pub(super) fn section(index: &HistoryIndex<'_>) -> Markup {
     }
 }
 
-fn row(stream: &StreamIndex<'_>, node: &str, replica: &Replica<'_>) -> Markup {
+fn row(stream: &StreamIndex<'_>, node: &str, replica: &Replica<'_>) -> Html {
     let source = match replica.unreadable {
         Some(reason) => format!("unreadable: {reason}"),
         None if replica.reported.is_some() => String::from("reported by the server"),

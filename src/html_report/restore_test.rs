@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use bytesize::ByteSize;
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::prelude::{Rectangle, Text};
 use plotters::style::text_anchor::HPos;
 
@@ -26,7 +26,7 @@ const BARS_WIDTH: f64 = 1300.0;
 const MAX_NAME: usize = 20;
 
 /// Renders the report.
-pub(super) fn render(restore_test: &RestoreTest, path: &Path) -> Markup {
+pub(super) fn render(restore_test: &RestoreTest, path: &Path) -> Html {
     let title = format!(
         "Restore test of {}: {}",
         restore_test.backup.display(),
@@ -59,7 +59,7 @@ pub(super) fn render(restore_test: &RestoreTest, path: &Path) -> Markup {
     .render()
 }
 
-fn head(restore_test: &RestoreTest) -> Markup {
+fn head(restore_test: &RestoreTest) -> Html {
     let kind = match (&restore_test.live, restore_test.is_account) {
         (Some(_), _) => "new backup of a live system",
         (None, true) => "account backup",
@@ -83,7 +83,7 @@ fn head(restore_test: &RestoreTest) -> Markup {
     }
 }
 
-fn metrics(restore_test: &RestoreTest) -> Markup {
+fn metrics(restore_test: &RestoreTest) -> Html {
     let messages = restore_test.streams.iter().map(|stream| stream.messages);
     let messages = messages.fold(0, u64::saturating_add);
     html! {
@@ -104,7 +104,7 @@ fn metrics(restore_test: &RestoreTest) -> Markup {
 }
 
 /// Renders failed and inconclusive checks, with their meaning.
-fn failures(restore_test: &RestoreTest) -> Markup {
+fn failures(restore_test: &RestoreTest) -> Html {
     let failures: Vec<_> = restore_test
         .all_checks()
         .filter(|(_, check)| check.is_failure())
@@ -126,7 +126,7 @@ fn failures(restore_test: &RestoreTest) -> Markup {
     }
 }
 
-fn backup_checks(restore_test: &RestoreTest) -> Markup {
+fn backup_checks(restore_test: &RestoreTest) -> Html {
     html! {
         @if !restore_test.checks.is_empty() {
             section id="backup-checks" { h2 { "Backup checks" } (checks(&restore_test.checks)) }
@@ -134,7 +134,7 @@ fn backup_checks(restore_test: &RestoreTest) -> Markup {
     }
 }
 
-fn checks(checks: &[Check]) -> Markup {
+fn checks(checks: &[Check]) -> Html {
     let rows = html! {
         @for check in checks {
             tr {
@@ -159,7 +159,7 @@ fn check_result_class(outcome: CheckResult) -> &'static str {
     }
 }
 
-fn recovery_times(streams: &[StreamTest]) -> Markup {
+fn recovery_times(streams: &[StreamTest]) -> Html {
     let mut restored: Vec<_> = streams.iter().filter(|stream| stream.restored).collect();
     restored.sort_by(|a, b| b.recovery_seconds.total_cmp(&a.recovery_seconds));
     let hidden = restored.len().saturating_sub(MAX_BARS);
@@ -182,7 +182,7 @@ fn recovery_times(streams: &[StreamTest]) -> Markup {
 }
 
 /// Draws a bar for each stream, divided into the phases of the restore.
-fn bars(streams: &[&StreamTest]) -> Markup {
+fn bars(streams: &[&StreamTest]) -> Html {
     let times = streams.iter().map(|stream| stream.recovery_seconds);
     let slowest = times.filter(|time| time.is_finite()).fold(0.001, f64::max);
     let height = u32::try_from(streams.len())
@@ -232,7 +232,7 @@ fn bar_width(share: f64) -> i32 {
 }
 
 /// Renders what would have been lost, had the live system failed when its backup was complete.
-fn recovery_points(live: &LiveBackup) -> Markup {
+fn recovery_points(live: &LiveBackup) -> Html {
     let unknown = || String::from("unknown");
     let rows = html! {
         @for point in &live.recovery_points {
@@ -255,7 +255,7 @@ fn recovery_points(live: &LiveBackup) -> Markup {
     }
 }
 
-fn streams(streams: &[StreamTest]) -> Markup {
+fn streams(streams: &[StreamTest]) -> Html {
     let header = html! {
         th { "Stream" } th { "Result" } th .right { "Messages" } th .right { "Bytes" }
         th .right { "Consumers" } th .right { "Replicas" } th .right { "Recovery time" }
@@ -283,7 +283,7 @@ fn streams(streams: &[StreamTest]) -> Markup {
 }
 
 /// Renders the checks of a stream. The list is expanded if one of them failed.
-fn stream_checks(stream: &StreamTest) -> Markup {
+fn stream_checks(stream: &StreamTest) -> Html {
     html! {
         details .log open[stream.checks.iter().any(Check::is_failure)] {
             summary { b { (stream.stream) } " " (pluralize(stream.checks.len(), "check")) ", " (stream.result) }
@@ -293,7 +293,7 @@ fn stream_checks(stream: &StreamTest) -> Markup {
     }
 }
 
-fn sample(restore_test: &RestoreTest) -> Markup {
+fn sample(restore_test: &RestoreTest) -> Html {
     html! {
         @if let Some(sample) = &restore_test.sample {
             section id="sample" {
@@ -308,7 +308,7 @@ fn sample(restore_test: &RestoreTest) -> Markup {
     }
 }
 
-fn run_again(restore_test: &RestoreTest) -> Markup {
+fn run_again(restore_test: &RestoreTest) -> Html {
     let backup = restore_test.backup.display().to_string();
     let backup = match restore_test.live {
         Some(_) => "--live",

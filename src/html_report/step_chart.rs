@@ -1,7 +1,7 @@
 //! The first panel of the timeline: faults and recoveries by name, all steps, the recovery time and the write
 //! outage.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::style::text_anchor::HPos;
 
 use super::chart::{AXIS_WIDTH, LEFT, Panel, Scale, TimeAxis, WIDTH, track_top};
@@ -31,7 +31,7 @@ struct LabelledBar {
 }
 
 /// Draws the panel.
-pub(super) fn panel(axis: &TimeAxis, timeline: &Timeline) -> Markup {
+pub(super) fn panel(axis: &TimeAxis, timeline: &Timeline) -> Html {
     let mut markers: Vec<(&Marker, PlotStyle)> = Vec::new();
     markers.extend(timeline.faults.iter().map(|fault| (fault, PlotStyle::Bad)));
     let recoveries = timeline.recoveries.iter();

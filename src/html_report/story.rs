@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::format::truncate;
 use crate::checker::{MessageStory, Moment, Party};
@@ -15,7 +15,7 @@ const ROW_HEIGHT: usize = 30;
 const ARROW_HEAD: usize = 9;
 const MAX_TEXT: usize = 70;
 
-pub(super) fn section(story: &MessageStory) -> Markup {
+pub(super) fn section(story: &MessageStory) -> Html {
     html! {
         section id="story" {
             h2 { "What happened to one message" }
@@ -25,7 +25,7 @@ pub(super) fn section(story: &MessageStory) -> Markup {
     }
 }
 
-pub(super) fn diagram(story: &MessageStory) -> Markup {
+pub(super) fn diagram(story: &MessageStory) -> Html {
     let parties = BTreeSet::from_iter(
         story
             .moments
@@ -56,7 +56,7 @@ pub(super) fn diagram(story: &MessageStory) -> Markup {
     }
 }
 
-fn mark(moment: &Moment, from: usize, to: usize, y: usize) -> Markup {
+fn mark(moment: &Moment, from: usize, to: usize, y: usize) -> Html {
     if moment.from == moment.to {
         return html! { circle .incident cx=(from) cy=(y) r="6" {} };
     }

@@ -1,6 +1,6 @@
 //! The panels of publishes by outcome and of consumer progress.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use plotters::series::{AreaSeries, LineSeries};
 use plotters::style::text_anchor::HPos;
 
@@ -25,7 +25,7 @@ const MAX_NAME: usize = 24;
 const MAX_CONSUMERS: usize = 8;
 
 /// Draws publishes by outcome.
-pub(super) fn publishes(axis: &TimeAxis, timeline: &Timeline) -> Markup {
+pub(super) fn publishes(axis: &TimeAxis, timeline: &Timeline) -> Html {
     let publishes = &timeline.publishes;
     let top = vertical_limit(&publishes.columns);
     let sum = |part: fn(&Column) -> u64| publishes.columns.iter().map(part).sum::<u64>();
@@ -134,7 +134,7 @@ fn draw_columns(panel: &mut Panel<'_, '_, '_>, timeline: &Timeline, top: u64) ->
 }
 
 /// Draws the progress of each consumer against the messages published to its stream.
-pub(super) fn consumers(axis: &TimeAxis, consumers: &[ConsumerProgress]) -> Markup {
+pub(super) fn consumers(axis: &TimeAxis, consumers: &[ConsumerProgress]) -> Html {
     let hidden = consumers.len().saturating_sub(MAX_CONSUMERS);
     html! {
         @for progress in consumers.iter().take(MAX_CONSUMERS) {
@@ -151,7 +151,7 @@ pub(super) fn consumers(axis: &TimeAxis, consumers: &[ConsumerProgress]) -> Mark
     }
 }
 
-fn consumer(axis: &TimeAxis, progress: &ConsumerProgress) -> Markup {
+fn consumer(axis: &TimeAxis, progress: &ConsumerProgress) -> Html {
     let last = |points: &[(f64, u64)]| points.last().map_or(0, |(_, count)| *count);
     let (published, consumed) = (last(&progress.published), last(&progress.consumed));
     let of_stream = match progress.published.is_empty() {

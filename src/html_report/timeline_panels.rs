@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::chart::TimeAxis;
 use super::cluster_timeline::ClusterTimeline;
@@ -10,7 +10,7 @@ use super::timeline::Timeline;
 use super::{cluster_timeline_charts, step_chart, timeline_charts};
 
 /// Renders all panels. Without `cluster`, leaders, replicas and nodes are left out.
-pub(super) fn section(timeline: &Timeline, cluster: Option<&ClusterTimeline>) -> Markup {
+pub(super) fn section(timeline: &Timeline, cluster: Option<&ClusterTimeline>) -> Html {
     let axis = TimeAxis {
         end: timeline.end,
         faults: timeline.faults.iter().map(|fault| fault.at).collect(),
@@ -59,7 +59,7 @@ pub(super) fn section(timeline: &Timeline, cluster: Option<&ClusterTimeline>) ->
     }
 }
 
-fn cluster_panels(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
+fn cluster_panels(axis: &TimeAxis, cluster: &ClusterTimeline) -> Html {
     let leaders = [
         ("unavailable", "no leader"),
         ("warning", "several nodes claim to lead"),
@@ -86,13 +86,13 @@ fn cluster_panels(axis: &TimeAxis, cluster: &ClusterTimeline) -> Markup {
 }
 
 /// Renders a legend. Each key is a CSS class and its meaning.
-fn legend(keys: &[(&str, &str)]) -> Markup {
+fn legend(keys: &[(&str, &str)]) -> Html {
     html! {
         @for (class, meaning) in keys { span .key { i class=(class) {} (meaning) } " " }
     }
 }
 
-fn panel(name: &str, legend: &Markup, drawn: &Markup) -> Markup {
+fn panel(name: &str, legend: &Html, drawn: &Html) -> Html {
     html! {
         figure .panel {
             figcaption .sticky { h3 { (name) } span .legend { (legend) } }
@@ -101,7 +101,7 @@ fn panel(name: &str, legend: &Markup, drawn: &Markup) -> Markup {
     }
 }
 
-fn publish_legend(timeline: &Timeline) -> Markup {
+fn publish_legend(timeline: &Timeline) -> Html {
     let outage = match &timeline.write_outage {
         Some(outage) => format!("longest write outage, on {}", outage.stream),
         None => String::from("longest write outage"),
