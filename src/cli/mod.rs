@@ -215,8 +215,8 @@ pub(crate) enum Command {
     Info(Info),
     /// Verify every byte of a backup, without a server
     ///
-    /// The result is `sound` (intact), `incomplete` (the stream had more) or `damaged`. An intact backup can still be the wrong one:
-    /// `restore test` shows whether it can be restored and used.
+    /// The result is `sound` (intact), `incomplete` (the stream had more), `unsupported` (a later server wrote a part) or
+    /// `damaged`. An intact backup can still be the wrong one: `restore test` shows whether it can be restored and used.
     Verify(Verify),
     /// Print the messages of a backup or a restore point as JSON lines
     Cat(Cat),

@@ -192,7 +192,9 @@ impl From<OfflineError> for Failure {
             OfflineError::MissingConfig { .. }
             | OfflineError::NotFound { .. }
             | OfflineError::InvalidArgument { .. } => Exit::Usage,
-            OfflineError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
+            OfflineError::Archive(
+                ArchiveError::Unsupported { .. } | ArchiveError::LaterFormat(_),
+            ) => Exit::Unsupported,
             OfflineError::WrittenDiffers { .. } => Exit::Failed,
             OfflineError::Archive(_) | OfflineError::Io { .. } => Exit::Unexpected,
         };
@@ -258,7 +260,9 @@ pub(super) fn exit_of_backup(error: &BackupError) -> Exit {
         | BackupError::StreamDeleted { .. }
         | BackupError::NotRestorable { .. } => Exit::Refused,
         BackupError::IncompleteSnapshot { .. } => Exit::Incomplete,
-        BackupError::Archive(ArchiveError::Unsupported { .. }) => Exit::Unsupported,
+        BackupError::Archive(ArchiveError::Unsupported { .. } | ArchiveError::LaterFormat(_)) => {
+            Exit::Unsupported
+        }
         BackupError::Io { .. } | BackupError::Archive(ArchiveError::Io { .. }) => Exit::Unexpected,
         BackupError::NotABackup { .. }
         | BackupError::DamagedSnapshot { .. }

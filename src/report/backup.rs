@@ -51,6 +51,7 @@ pub(super) fn defect_lines(defects: &Defects) -> Vec<String> {
 fn defect_line(defect: &Defect) -> String {
     let severity = match defect.severity {
         Severity::Damage => "damage",
+        Severity::Unsupported => "unsupported",
         Severity::Missing => "missing",
         Severity::Note => "note",
     };
@@ -89,6 +90,7 @@ pub(super) fn result_text(result: VerifyResult) -> &'static str {
     match result {
         VerifyResult::Sound => "sound",
         VerifyResult::Incomplete => "incomplete",
+        VerifyResult::Unsupported => "unsupported",
         VerifyResult::Damaged => "damaged",
     }
 }

@@ -254,11 +254,7 @@ pub(crate) fn repository_verification_text(report: &VerifyReport, result: Verify
             "not everything could be saved for {points}; `lifeboat repo list --at NUMBER` says what"
         ));
     }
-    let result = match result {
-        VerifyResult::Sound => "sound",
-        VerifyResult::Incomplete => "incomplete",
-        VerifyResult::Damaged => "damaged",
-    };
+    let result = super::backup::result_text(result);
     let (points, parts) = (
         count(report.points, "point"),
         count(report.parts, "intact part"),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::tally::{TallyRow, tally_text};
 use crate::model::quote_path;
 use lifeboat_archive::internal::model::count;
+use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::{SalvageReport, SalvagedStream, SourceSummary};
 use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
 
@@ -22,7 +23,12 @@ pub(crate) fn salvage_text(report: &SalvageReport, is_dry_run: bool) -> String {
         |stream: &&SalvagedStream| stream.error.is_none() && stream.missing().is_empty();
     let complete = report.streams.iter().filter(is_complete).count();
     let streams = count(report.streams.len() as u64, "stream");
+    let has_unsupported_file =
+        (report.all_findings().iter()).any(|finding| finding.topic == topics::UNSUPPORTED_FILE);
     lines.push(match report.skipped.len() as u64 {
+        0 if has_unsupported_file => {
+            String::from("unknown whether it is complete: a source has an unsupported file")
+        }
         0 if complete < report.streams.len() => {
             format!("incomplete: only {complete} of {streams} without a loss")
         }
@@ -92,6 +98,10 @@ fn tally_of(stream: &SalvagedStream) -> Tally {
                 .push(format!("the end of the stream, from sequence {first} on")),
         }
     }
+    let unsupported = stream.unsupported.iter();
+    tally.unread.extend(
+        unsupported.map(|range| format!("sequences {} in an unsupported file", range.sequences())),
+    );
     tally
 }
 

@@ -14,6 +14,7 @@ mod eviction;
 mod hidden;
 mod interrupted;
 mod killed;
+pub(crate) mod later_files;
 mod lifetimes;
 mod lost_streams;
 mod model;

@@ -12,7 +12,7 @@ use crate::support::context::{STREAM, TIMEOUT, TestContext};
 use crate::support::{Called, Lifeboat};
 
 /// Runs the program in the directory of the test.
-fn call(context: &TestContext, line: &str) -> Called {
+pub(super) fn call(context: &TestContext, line: &str) -> Called {
     let lifeboat = Lifeboat::new();
     let mut command = lifeboat.command(&line.split(' ').collect::<Vec<_>>());
     Called::from(
@@ -31,7 +31,7 @@ fn salvage(context: &TestContext, arguments: &str, code: i32) -> Value {
 }
 
 /// Copies the data directory, and returns the path of the stream in the copy.
-async fn copy_disk(context: &TestContext, name: &str) -> String {
+pub(super) async fn copy_disk(context: &TestContext, name: &str) -> String {
     let node = context.cluster.node("n1");
     node.stop().await.unwrap();
     assert!(
@@ -352,17 +352,6 @@ async fn a_stream_that_never_had_a_message_is_restored_from_its_salvage() {
         .call_restore(&saved.join(STREAM), &[])
         .expect_code(0);
     context.wait_consumers(STREAM, 1).await;
-}
-
-#[test]
-fn a_later_message_archive_is_unsupported_and_not_damaged() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("stream.arc.s2");
-    fs::write(&path, "NATSARC2 and its content").unwrap();
-    let called = Lifeboat::new()
-        .call(&["verify", path.to_str().unwrap()])
-        .expect_code(16);
-    assert!(called.stderr.contains("version 2"), "{}", called.stderr);
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ mod faults;
 mod init;
 mod lab;
 mod lab_clients;
+mod later_files;
 mod limits;
 mod long_histories;
 pub(crate) mod matrix;

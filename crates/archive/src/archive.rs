@@ -246,9 +246,9 @@ impl Archive {
             }
             if let Item::Defect(defect) = item
                 && stop_at_damage
-                && defect.is_damage()
+                && (defect.is_damage() || defect.is_unsupported())
             {
-                return Err(ArchiveError::Damaged(defect).into());
+                return Err(ArchiveError::from(defect).into());
             }
             Ok(())
         };
@@ -310,13 +310,7 @@ impl ArchiveReader {
             decoder.consume(message_archive::MAGIC.len());
             return Ok(Self::Messages(decoder));
         }
-        if let Some([version @ b'2'..=b'9', ..]) = head.strip_prefix(b"NATSARC") {
-            let detail = format!(
-                "it is a message archive of version {}; upgrade Lifeboat",
-                char::from(*version)
-            );
-            return Err(ArchiveError::unsupported("this file", detail));
-        }
+        message_archive::reject_later_version(head)?;
         let is_tar = head.len() < TAR_HEADER_BYTES
             || head[257..].starts_with(b"ustar")
             || head.iter().all(|byte| *byte == 0);
@@ -336,6 +330,7 @@ impl ArchiveReader {
             decoder.consume(message_archive::MAGIC.len());
             return Ok(Self::Messages(decoder));
         }
+        message_archive::reject_later_version(head)?;
         decoder.pass_damage();
         Ok(Self::Tar(decoder))
     }

@@ -25,6 +25,11 @@ pub(super) fn decode(bytes: &[u8], place: &str) -> Result<ConsumerState, Defect>
     let (version, rest) = match bytes {
         [] => return Ok(ConsumerState::default()),
         [MAGIC, version @ (VERSION_1 | VERSION_2), rest @ ..] => (*version, rest),
+        // Without a checksum, nothing tells a later version from a flipped bit.
+        [MAGIC, version, ..] if *version > VERSION_2 => {
+            let evidence = format_args!("its header has the unknown version {version}");
+            return Err(Defect::later_format(place, evidence));
+        }
         _ => {
             let detail = format!("unknown header {:02x?}", bytes.get(..2));
             return Err(DefectKind::Metadata.at(place, detail));

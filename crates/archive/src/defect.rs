@@ -25,6 +25,8 @@ pub enum Severity {
     Note,
     /// The contents are sound, but something that the stream had is missing.
     Missing,
+    /// A part may be sound, but this release can't read it.
+    Unsupported,
     /// The content differs from what was written.
     Damage,
 }
@@ -108,6 +110,8 @@ pub enum DefectKind {
     /// A message archive has the file name of a tar. The `nats` CLI named the archives of 2.15 servers like this
     /// until it supported the format (jsm.go#852).
     ArchiveName,
+    /// A file or an entry has a format that this release does not know, such as that of a later server.
+    LaterFormat,
 }
 
 /// Maximum length of a place or description, in bytes.
@@ -144,6 +148,7 @@ impl DefectKind {
             | Self::FewerStreams
             | Self::FewerConsumers
             | Self::ConsumerAhead => (Severity::Missing, Level::Content),
+            Self::LaterFormat => (Severity::Unsupported, Level::Structure),
             Self::Frame
             | Self::Truncated
             | Self::NotClosed
@@ -192,6 +197,16 @@ pub struct Defect {
 }
 
 impl Defect {
+    /// Creates the defect of a part that this release can't read. `evidence` is a clause such as "it has version 9".
+    pub(crate) fn later_format(place: impl Into<String>, evidence: impl fmt::Display) -> Self {
+        DefectKind::LaterFormat.at(place, format!("{evidence}; upgrade Lifeboat"))
+    }
+
+    /// Whether the part may be sound, but can't be read.
+    pub fn is_unsupported(&self) -> bool {
+        self.severity == Severity::Unsupported
+    }
+
     /// Whether the content differs from what was written.
     pub fn is_damage(&self) -> bool {
         self.severity == Severity::Damage
@@ -268,6 +283,11 @@ impl Defects {
     pub fn serious(&self) -> impl Iterator<Item = &Defect> {
         let defects = self.kept.iter();
         defects.filter(|defect| defect.severity > Severity::Note)
+    }
+
+    /// Returns the kept defects of the parts that this release can't read.
+    pub fn unsupported(&self) -> impl Iterator<Item = &Defect> {
+        self.kept.iter().filter(|defect| defect.is_unsupported())
     }
 
     /// Returns the number of defects of all severities.

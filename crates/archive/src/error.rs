@@ -24,6 +24,10 @@ pub enum ArchiveError {
     #[error("damaged: {0}")]
     Damaged(Defect),
 
+    /// A part has a format that this release does not know, such as that of a later server.
+    #[error("unsupported: {0}")]
+    LaterFormat(Defect),
+
     /// The content may be sound, but this version can't read or write it.
     #[error("{what} is not supported: {detail}")]
     Unsupported {
@@ -37,7 +41,7 @@ pub enum ArchiveError {
 impl ArchiveError {
     /// Whether the archive may still be sound: it could not be read, but no damage was found.
     pub fn is_inconclusive(&self) -> bool {
-        matches!(self, Self::Unsupported { .. } | Self::Io { .. })
+        !matches!(self, Self::Damaged(_))
     }
 
     /// Wraps a system error. `what` names the operation and its path.
@@ -55,14 +59,24 @@ impl ArchiveError {
 }
 
 impl Defects {
-    /// Rejects damage.
+    /// Rejects damage, and parts that can't be read.
     ///
     /// # Errors
-    /// Returns the first defect that is damage.
+    /// Returns the first damage, or else the first unsupported part.
     pub fn check(&self) -> Result<()> {
-        match self.first_damage() {
-            Some(defect) => Err(ArchiveError::Damaged(defect.clone())),
+        match self.first_damage().or_else(|| self.unsupported().next()) {
+            Some(defect) => Err(defect.clone().into()),
             None => Ok(()),
+        }
+    }
+}
+
+impl From<Defect> for ArchiveError {
+    fn from(defect: Defect) -> Self {
+        if defect.is_unsupported() {
+            Self::LaterFormat(defect)
+        } else {
+            Self::Damaged(defect)
         }
     }
 }

@@ -45,6 +45,10 @@ pub struct Scan {
     /// Whether `live` is exact. Without an index that they accept, servers apply the stream's limits again to the
     /// messages in the blocks.
     pub is_exact: bool,
+    /// The blocks in a later format. Their messages are not in `live`.
+    pub unread_blocks: Vec<u64>,
+    /// Whether the index has a later format. `live` can then have messages whose removal only the index records.
+    pub has_unread_index: bool,
     /// The consumers, in the order of the archive.
     pub consumers: Vec<Consumer>,
     /// Size and times of the live messages. `None` if the scan also read deleted messages, because the totals then
@@ -57,6 +61,11 @@ pub struct Scan {
 }
 
 impl Scan {
+    /// Whether all files that record sequences have a known format.
+    pub fn has_all_sequences(&self) -> bool {
+        self.unread_blocks.is_empty() && !self.has_unread_index
+    }
+
     /// Returns the sequence of the first message, or 0 without messages.
     pub fn first_sequence(&self) -> u64 {
         self.live.min().unwrap_or(0)

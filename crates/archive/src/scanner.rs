@@ -22,7 +22,7 @@ use super::sequences::{SequenceCollector, Sequences};
 use super::stats::{MessageTotals, SubjectCounts};
 use super::stream_index::Index;
 use super::stream_state::StreamState;
-use super::visitor::{Item, VisitResult};
+use super::visitor::{Item, UnreadPart, VisitResult};
 
 /// Maximum number of consumers, which are all kept in memory.
 const MAX_CONSUMERS: usize = 100_000;
@@ -213,7 +213,9 @@ impl Scanner<'_> {
         self.scan.is_exact = true;
         *live -= index.not_contained(&self.blocks, live);
         let (found, counted) = (live.len(), index.messages);
-        if found < counted {
+        if found < counted && !self.scan.unread_blocks.is_empty() {
+            // `check_blocks` has compared the other blocks.
+        } else if found < counted {
             let detail = format!(
                 "it counts {counted} messages, but the blocks contain only {found} of them"
             );
@@ -246,7 +248,7 @@ impl Scanner<'_> {
                 } else {
                     *number < newest
                 };
-            if !is_described || block.is_empty() {
+            if !is_described || block.is_empty() || self.scan.unread_blocks.contains(number) {
                 continue;
             }
             let (counted, found) = block.count(present);
@@ -317,7 +319,9 @@ impl Scanner<'_> {
             Item::BlockEnd(last_hash) => self.last_hash = last_hash,
             Item::Index(index) => self.index = Some(index),
             Item::Consumer(consumer) => return self.add_consumer(consumer),
-            Item::Lost(_) => {}
+            Item::Unread(UnreadPart::Block) => scan.unread_blocks.push(self.block),
+            Item::Unread(UnreadPart::Index) => scan.has_unread_index = true,
+            Item::Lost(_) | Item::Unread(UnreadPart::ConsumerState(_)) => {}
         }
         Ok(())
     }

@@ -42,6 +42,16 @@ pub(super) enum Item<'a> {
     Consumer(Consumer),
     /// Damage has destroyed a part, or made it unreliable. A defect describes it.
     Lost(LostPart),
+    /// A part has a later format, and is skipped. A defect describes it.
+    Unread(UnreadPart),
+}
+
+/// A part of an archive that may be sound, but that this release can't read.
+pub(super) enum UnreadPart {
+    /// The block that has just begun.
+    Block,
+    Index,
+    ConsumerState(String),
 }
 
 /// A part of an archive that can't be used.

@@ -15,13 +15,13 @@ use crate::command::{Outcome, repo};
 use crate::model::quote_path;
 use crate::report::CollectedBackup;
 use crate::{report, ui};
+use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::files::is_system_backup;
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::offline::{
     AccountFiles, AccountInfo, BackupFiles, OfflineError, SystemFiles, VerifyResult,
     backups_inside, inspect, open_streams, verify_account, verify_system,
 };
-use lifeboat_archive::internal::{Level, Severity};
 
 pub(crate) async fn run(options: Info) -> Outcome {
     start_output(&options.output);
@@ -48,11 +48,7 @@ pub(crate) async fn run(options: Info) -> Outcome {
         0 => usize::MAX,
         subjects => subjects,
     };
-    let result = match info.worst {
-        Some(Severity::Damage) => VerifyResult::Damaged,
-        Some(Severity::Missing) => VerifyResult::Incomplete,
-        Some(Severity::Note) | None => VerifyResult::Sound,
-    };
+    let result = VerifyResult::of_severity(info.worst);
     let defects = format!(
         "the backup has {} defects; `lifeboat verify {}` lists them",
         info.defects,
@@ -68,6 +64,8 @@ pub(crate) async fn run(options: Info) -> Outcome {
     let exit = verification.print(&options.output, &options.allow)?;
     if result == VerifyResult::Damaged {
         ui::status(&format!("damaged: {defects}"));
+    } else if result == VerifyResult::Unsupported {
+        ui::status(&format!("unsupported: {defects}"));
     }
     Ok(exit)
 }

@@ -28,6 +28,7 @@ impl Verification {
         let exit = conclusion.report();
         Ok(match self.result {
             VerifyResult::Damaged => Exit::Damaged,
+            VerifyResult::Unsupported => Exit::Unsupported,
             VerifyResult::Sound | VerifyResult::Incomplete => exit,
         })
     }

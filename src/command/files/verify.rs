@@ -67,6 +67,7 @@ impl From<VerifyResult> for Exit {
         match result {
             VerifyResult::Sound => Self::Done,
             VerifyResult::Incomplete => Self::Incomplete,
+            VerifyResult::Unsupported => Self::Unsupported,
             VerifyResult::Damaged => Self::Damaged,
         }
     }

@@ -28,7 +28,14 @@ pub(super) fn decompress<'a>(content: &'a [u8], place: &str) -> Result<Cow<'a, [
     };
     if *algorithm != S2 {
         let detail = format!("unknown compression algorithm {algorithm}");
-        return Err(DefectKind::Record.at(place, detail));
+        // S2 frames show that the byte of the algorithm is damaged.
+        let max_bytes = usize::try_from(MAX_BLOCK_BYTES).unwrap_or(usize::MAX);
+        let (_, has_frames) = decode_intact(frames, max_bytes);
+        return Err(if *algorithm > S2 && !has_frames {
+            Defect::later_format(place, detail)
+        } else {
+            DefectKind::Record.at(place, detail)
+        });
     }
     let Some(size) = size.filter(|size| *size <= MAX_BLOCK_BYTES) else {
         let detail = "its size after decompression exceeds the limit of 64 MiB";

@@ -6,7 +6,8 @@
 //! - the blocks, each with its first and last sequence and the set of deleted sequences between them
 //! - the number of the last block
 //!
-//! The file ends with the hash of the last record and a hash of everything before it.
+//! The file ends with the hash of the last record and a hash of everything before it. If that hash matches, the file is
+//! as the server wrote it. If such a file can't be decoded, it has a later layout.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +21,16 @@ use super::hash::HashKey;
 
 const PLACE: &str = "index.db";
 pub(super) const MAGIC: u8 = 11;
-/// Servers 2.10 write version 1, 2.11 version 2, 2.12 version 3, and 2.14 and later version 4.
-const VERSIONS: std::ops::RangeInclusive<u8> = 1..=4;
+/// Servers 2.10 write version 1, 2.11 version 2, 2.12 version 3, 2.14 and 2.15 version 4, and 2.16 version 5.
+const VERSIONS: std::ops::RangeInclusive<u8> = 1..=5;
 /// The first version whose blocks have a number of messages with a time to live.
 const TTLS_VERSION: u8 = 2;
 /// The first version whose blocks have a number of scheduled messages.
 const SCHEDULES_VERSION: u8 = 3;
 /// The first version in which every subject has a last block. Before, only subjects with several messages had one.
 const LAST_BLOCK_VERSION: u8 = 4;
+/// The first version whose blocks have the lowest sequence in their file, which can be that of a removed message.
+const LOWEST_SEQUENCE_VERSION: u8 = 5;
 /// The most subjects whose hashes are kept, which take 16 MiB.
 const MAX_LISTED_SUBJECTS: u64 = 2 << 20;
 
@@ -50,20 +53,40 @@ impl Index {
         let Some((body, hash)) = bytes.split_last_chunk::<HASH_BYTES>() else {
             return Err(DefectKind::Truncated.at(PLACE, "truncated"));
         };
-        let has_wrong_hash =
-            stream.is_some_and(|name| HashKey::of_stream(name).hash([body]) != *hash);
-        let defect =
-            has_wrong_hash.then(|| DefectKind::IndexChecksum.at(PLACE, "its hash does not match"));
+        let hash_matches = stream.map(|name| HashKey::of_stream(name).hash([body]) == *hash);
         let [magic, version, rest @ ..] = body else {
             return Err(DefectKind::Truncated.at(PLACE, "truncated inside the header"));
         };
-        if *magic != MAGIC || !VERSIONS.contains(version) {
+        match Self::decode_body(*magic, *version, rest, lists_subjects) {
+            Ok(index) if index.last_sequence > MAX_SEQUENCE => {
+                Err(DefectKind::Metadata.at(PLACE, "its last sequence exceeds the limit"))
+            }
+            Ok(index) if hash_matches == Some(false) => {
+                let defect = DefectKind::IndexChecksum.at(PLACE, "its hash does not match");
+                Ok((index, Some(defect)))
+            }
+            Ok(index) => Ok((index, None)),
+            Err(_) if hash_matches == Some(true) => Err(Defect::later_format(
+                PLACE,
+                format_args!("it is intact, but has an unknown layout (version {version})"),
+            )),
+            Err(damage) => Err(damage),
+        }
+    }
+
+    fn decode_body(
+        magic: u8,
+        version: u8,
+        body: &[u8],
+        lists_subjects: bool,
+    ) -> Result<Self, Defect> {
+        if magic != MAGIC || !VERSIONS.contains(&version) {
             let detail = format!("unknown header {magic}/{version}");
             return Err(DefectKind::Metadata.at(PLACE, detail));
         }
-        let mut cursor = Cursor::new(rest);
-        match read(&mut cursor, *version, lists_subjects) {
-            Some(index) if cursor.is_empty() => Ok((index, defect)),
+        let mut cursor = Cursor::new(body);
+        match read(&mut cursor, version, lists_subjects) {
+            Some(index) if cursor.is_empty() => Ok(index),
             Some(_) => Err(DefectKind::TrailingData.at(PLACE, "data follows the end")),
             None => Err(DefectKind::Truncated.at(PLACE, "truncated or inconsistent")),
         }
@@ -135,9 +158,7 @@ fn read(cursor: &mut Cursor<'_>, version: u8, lists_subjects: bool) -> Option<In
     let _bytes = cursor.uvarint()?;
     let first_sequence = cursor.uvarint()?;
     let _first_time = cursor.varint()?;
-    let last_sequence = cursor
-        .uvarint()
-        .filter(|sequence| *sequence <= MAX_SEQUENCE)?;
+    let last_sequence = cursor.uvarint()?;
     let last_time_ns = cursor.varint()?;
     let (subjects, subject_hashes, lacks_last_blocks) =
         read_subjects(cursor, version, lists_subjects)?;
@@ -205,6 +226,9 @@ fn read_block(cursor: &mut Cursor<'_>, version: u8) -> Option<(u64, IndexedBlock
     if version >= SCHEDULES_VERSION {
         let _schedules = cursor.uvarint()?;
     }
+    if version >= LOWEST_SEQUENCE_VERSION {
+        let _lowest_sequence = cursor.uvarint()?;
+    }
     let deleted = if deletions > 0 {
         read_set(cursor)?
     } else {
@@ -265,7 +289,9 @@ mod tests {
                 .for_each(|value| put_uvarint(&mut bytes, *value))
         };
         put(&[4, 1, 2, 2]);
+        let lowest_sequence: &[u64] = if version >= 5 { &[1] } else { &[] };
         put(&[1, 50, 2, 0, 5, 0, 1, 0, 0]);
+        put(lowest_sequence);
         bytes.extend([22, 2, 1, 0, 0, 0, 1, 0, 0, 0]);
         bytes.extend(0_u64.to_le_bytes());
         bytes.extend(8_u64.to_le_bytes());
@@ -275,7 +301,9 @@ mod tests {
                 .iter()
                 .for_each(|value| put_uvarint(&mut bytes, *value))
         };
-        put(&[7, 50, 9, 0, 300, 0, 0, 0, 0, 7]);
+        put(&[7, 50, 9, 0, 300, 0, 0, 0, 0]);
+        put(lowest_sequence);
+        put(&[7]);
         bytes.extend([7; 8]);
         let hash = HashKey::of_stream("S").hash([&bytes[..]]);
         bytes.extend(hash);
@@ -298,6 +326,21 @@ mod tests {
         assert!(!index.contains(3, 4) && index.contains(3, 301));
         let (_, defect) = Index::decode(&encoded(3), Some("T")).unwrap();
         assert_eq!(defect.unwrap().kind, DefectKind::IndexChecksum);
+    }
+
+    #[test]
+    fn version_5_has_the_content_of_version_4() {
+        let decoded = |version| Index::decode(&encoded(version), Some("S")).unwrap();
+        assert_eq!(decoded(5), decoded(4));
+    }
+
+    #[test]
+    fn only_its_hash_tells_a_later_version_from_a_damaged_one() {
+        let defect = |bytes: &[u8]| Index::decode(bytes, Some("S")).unwrap_err();
+        assert!(defect(&encoded(6)).is_unsupported());
+        let mut flipped = encoded(4);
+        flipped[1] ^= 2;
+        assert!(defect(&flipped).is_damage());
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod files;
 mod hash;
 mod index;
 mod index_write;
+mod metadata;
 mod offsets;
 mod record;
 mod record_resync;

@@ -6,19 +6,20 @@
 
 use std::collections::BTreeSet;
 
-use serde::de::Error as _;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::super::consumer::{Consumer, ConsumerMemory, ConsumerState, is_valid_name};
 use super::super::consumer_state;
 use super::super::defect::{Defect, DefectKind, Level};
 use super::super::resync::{Resync, Stamp};
 use super::super::stream_index::Index;
-use super::super::visitor::{Item, LostPart, StreamMeta, VisitResult, VisitStop, Visitor};
-use super::MAX_METADATA_BYTES;
+use super::super::visitor::{
+    Item, LostPart, StreamMeta, UnreadPart, VisitResult, VisitStop, Visitor,
+};
 use super::compressed;
 use super::files::{BlockFiles, FileName};
 use super::hash::HashKey;
+use super::metadata::parse_metadata;
 use super::record::{Record, Records};
 use super::record_resync::{IntactRecords, find_block, intact_content};
 
@@ -100,6 +101,11 @@ impl Walk<'_> {
         (self.visitor)(Item::Lost(part))
     }
 
+    fn report_unread(&mut self, defect: Defect, part: UnreadPart) -> VisitResult {
+        self.report(defect)?;
+        (self.visitor)(Item::Unread(part))
+    }
+
     fn file(&mut self, name: FileName, path: &str, content: &[u8]) -> VisitResult {
         // Files that do not belong in a backup are ignored or reported below.
         let is_expected = !matches!(
@@ -179,7 +185,13 @@ impl Walk<'_> {
         let key = self.verify.then(|| HashKey::of_block(stream, number));
         if let Some(key) = key.filter(|_| self.resyncs) {
             let (content, defect) = intact_content(content, &place, key);
-            defect.map_or(Ok(()), |defect| self.report(defect))?;
+            match defect {
+                Some(defect) if defect.is_unsupported() => {
+                    return self.report_unread(defect, UnreadPart::Block);
+                }
+                Some(defect) => self.report(defect)?,
+                None => {}
+            }
             let rest = self.intact_records(&content, &place, key)?;
             return if self.is_store || rest.is_empty() {
                 Ok(())
@@ -189,6 +201,9 @@ impl Walk<'_> {
         }
         let content = match compressed::decompress(content, &place) {
             Ok(content) => content,
+            Err(defect) if defect.is_unsupported() => {
+                return self.report_unread(defect, UnreadPart::Block);
+            }
             Err(defect) => return self.report(defect),
         };
         let mut records = Records::new(&content, &place, key);
@@ -258,13 +273,13 @@ impl Walk<'_> {
 
     fn index(&mut self, content: &[u8]) -> VisitResult {
         self.has_index = true;
-        let stream = self.stream.as_deref().filter(|_| self.verify);
-        match Index::decode_with(content, stream, self.resyncs) {
+        match Index::decode_with(content, self.stream.as_deref(), self.resyncs) {
             Ok((_, Some(defect))) if self.resyncs => self.report(defect),
             Ok((index, defect)) => {
                 defect.map_or(Ok(()), |defect| self.report(defect))?;
                 (self.visitor)(Item::Index(index))
             }
+            Err(defect) if defect.is_unsupported() => self.report_unread(defect, UnreadPart::Index),
             Err(defect) => self.report(defect),
         }
     }
@@ -328,6 +343,9 @@ impl Walk<'_> {
         });
         match decoded {
             Ok(()) => Ok(self.consumer_memory.add(content.len())?),
+            Err(defect) if defect.is_unsupported() => {
+                self.report_unread(defect, UnreadPart::ConsumerState(name.to_owned()))
+            }
             Err(defect) => self.report_loss(defect, LostPart::ConsumerState(name.to_owned())),
         }
     }
@@ -371,17 +389,4 @@ impl Walk<'_> {
         }
         Ok(())
     }
-}
-
-/// Parses a `meta.inf`: a configuration, to which servers add the creation time, and the name of a consumer.
-fn parse_metadata(content: &[u8]) -> serde_json::Result<(Map<String, Value>, Option<String>)> {
-    if content.len() > MAX_METADATA_BYTES {
-        let text = format!("it has more than {MAX_METADATA_BYTES} bytes");
-        return Err(serde_json::Error::custom(text));
-    }
-    let mut config: Map<String, Value> = serde_json::from_slice(content)?;
-    let _name = config.remove("Name");
-    let created = config.remove("Created");
-    let created = created.and_then(|created| created.as_str().map(str::to_owned));
-    Ok((config, created))
 }

@@ -6,5 +6,5 @@ mod walk;
 mod write;
 
 pub(super) use entry::MAGIC;
-pub(super) use walk::walk;
+pub(super) use walk::{reject_later_version, walk};
 pub use write::MessageArchiveWriter;

@@ -3,7 +3,7 @@
 use super::super::compression::Decoder;
 use super::super::consumer::{Consumer, ConsumerMemory, is_valid_name};
 use super::super::defect::{Defect, DefectKind};
-use super::super::error::ArchiveError;
+use super::super::error::{ArchiveError, Result};
 use super::super::message::{MAX_SEQUENCE, Message};
 use super::super::resync::Stamp;
 use super::super::stream_state::StreamState;
@@ -39,6 +39,18 @@ pub(crate) fn walk(input: &mut Decoder, resyncs: bool, visitor: &mut Visitor<'_>
             Err(error) => return Err(error.into()),
         }
     }
+}
+
+/// Fails if decoded content begins like a later version of the message archive.
+pub(crate) fn reject_later_version(head: &[u8]) -> Result<()> {
+    let Some([version @ b'2'..=b'9', ..]) = head.strip_prefix(b"NATSARC") else {
+        return Ok(());
+    };
+    let evidence = format_args!(
+        "it is a message archive of version {}",
+        char::from(*version)
+    );
+    Err(Defect::later_format("the archive", evidence).into())
 }
 
 struct Walk<'a> {
@@ -77,8 +89,7 @@ impl Walk<'_> {
             return self.consumer(name, entry);
         }
         let detail = format!("unknown entry `{}`", name.escape_default());
-        self.report(DefectKind::UnexpectedFile.at(PLACE, detail))?;
-        self.report(DefectKind::Metadata.at(PLACE, "servers stop at an unknown entry"))
+        self.report(Defect::later_format(PLACE, detail))
     }
 
     fn state(&mut self, entry: &Entry<'_>) -> VisitResult {

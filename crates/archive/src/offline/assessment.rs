@@ -93,11 +93,17 @@ pub fn assess(
             .map_err(OfflineError::io("reading", &backup.archive_path))
     });
     let digest = digest.transpose()?.or_else(|| recorded.cloned());
-    // With damaged first bytes, no format is recognized.
+    // With damaged first bytes, no format is recognized. A matching digest rules that out.
     let is_unrecognized = backup.named_format.is_some()
+        && (digest.is_none() || digest.as_ref() != recorded)
         && matches!(scan, Err(ArchiveError::Unsupported { .. }))
         && matches!(archive.format(), Err(ArchiveError::Unsupported { .. }));
+    let mut later_format = None;
     let scan = match scan {
+        Err(ArchiveError::LaterFormat(defect)) => {
+            later_format = Some(defect);
+            None
+        }
         Err(ArchiveError::Unsupported { .. })
             if is_unrecognized || (digest.is_some() && digest.as_ref() != recorded) =>
         {
@@ -106,6 +112,7 @@ pub fn assess(
         scan => Some(scan?),
     };
     let mut assessment = assess_scan(backup, scan, level);
+    assessment.defects.extend(later_format);
     if is_unrecognized {
         let defect = DefectKind::Frame.at("the archive", "its first bytes are damaged");
         assessment.defects.push(defect);
@@ -142,13 +149,22 @@ pub fn assess_scan(backup: &BackupFiles, scan: Option<Scan>, level: Level) -> As
     let contradictions = compare_metadata(backup, &scan);
     assessment.defects.append(&scan.defects);
     let found = consumer_defects.into_iter().chain(contradictions);
-    assessment.defects.extend(found.filter(is_checked));
+    let is_proved = |defect: &Defect| scan.has_all_sequences() || !depends_on_sequences(defect);
+    assessment
+        .defects
+        .extend(found.filter(is_checked).filter(is_proved));
     // A manifest that describes another archive proves nothing.
     let contradicts_manifest = |defect: &Defect| defect.kind == DefectKind::Manifest;
     assessment.sealed &= !assessment.defects.kept().iter().any(contradicts_manifest);
     assessment.consumers = consumers;
     assessment.scan = Some(scan);
     assessment
+}
+
+/// Whether a defect follows from the sequences that a scan has found. An unread block or index can explain it.
+fn depends_on_sequences(defect: &Defect) -> bool {
+    use DefectKind::{ConsumerAhead, ConsumerSavedLater, FewerMessages, Manifest};
+    [ConsumerAhead, ConsumerSavedLater, FewerMessages, Manifest].contains(&defect.kind)
 }
 
 /// Compares the files with their digests in the manifest.

@@ -125,6 +125,9 @@ impl OfflineError {
 
     /// Whether the backup may be sound, but this version can't read it.
     pub fn is_unsupported(&self) -> bool {
-        matches!(self, Self::Archive(ArchiveError::Unsupported { .. }))
+        matches!(
+            self,
+            Self::Archive(ArchiveError::Unsupported { .. } | ArchiveError::LaterFormat(_))
+        )
     }
 }

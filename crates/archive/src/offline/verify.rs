@@ -17,6 +17,8 @@ pub enum VerifyResult {
     Sound,
     /// The backup is undamaged, but the stream had more than it contains.
     Incomplete,
+    /// No damage was found, but this release can't read a part of the backup.
+    Unsupported,
     /// The backup differs from what was written.
     Damaged,
 }
@@ -24,8 +26,14 @@ pub enum VerifyResult {
 impl VerifyResult {
     /// Returns the result that follows from the worst defect.
     pub(super) fn from_defects(defects: &Defects) -> Self {
-        match defects.worst() {
+        Self::of_severity(defects.worst())
+    }
+
+    /// Returns the result of a backup whose worst defect has this severity.
+    pub fn of_severity(worst: Option<Severity>) -> Self {
+        match worst {
             Some(Severity::Damage) => Self::Damaged,
+            Some(Severity::Unsupported) => Self::Unsupported,
             Some(Severity::Missing) => Self::Incomplete,
             Some(Severity::Note) | None => Self::Sound,
         }

@@ -1,7 +1,8 @@
 //! Records the content of every replica, from the disks of the stopped servers.
 //!
 //! The API would not do: servers have reported `current: true` for replicas without a message. Replicas that nothing could
-//! read make the result inconclusive.
+//! read make the result inconclusive. So does a file of a later server, but the messages are still checked if the other files
+//! show all of them.
 
 use std::fs;
 use std::io;
@@ -15,8 +16,19 @@ use super::final_read::SettledStream;
 use crate::environment::{DrillContext, store_keys};
 use crate::history::Event;
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
-use lifeboat_archive::internal::{Archive, Level, Scan, StoreKeys};
+use lifeboat_archive::internal::model::{Digest, Fingerprint, Retention};
+use lifeboat_archive::internal::{Archive, Expiry, Level, Scan, StoreKeys};
+
+/// What the files of a replica show.
+#[derive(Default)]
+struct ReplicaFiles {
+    messages: u64,
+    defects: Vec<String>,
+    /// The first part in a later format.
+    unsupported: Option<String>,
+    /// Whether such a part leaves open which messages the replica has.
+    hides_messages: bool,
+}
 
 /// Reads the replicas, without the probe messages, whose payloads have the digests in `probes`.
 pub(super) async fn read_replicas(
@@ -43,21 +55,44 @@ pub(super) async fn read_replicas(
             search_disks(context, &spec.name).await;
         }
         for (node, read) in reads {
-            let (stream, node) = (spec.name.clone(), node.clone());
-            context.record(match read.map(Option::unwrap_or_default) {
-                Ok((messages, defects)) => Event::ReplicaRead {
-                    stream,
-                    node,
-                    messages,
-                    defects,
-                },
-                Err(reason) => Event::ReplicaUnreadable {
-                    stream,
-                    node,
-                    reason,
-                },
-            });
+            record_read(
+                context,
+                &spec.name,
+                node,
+                read.map(Option::unwrap_or_default),
+            );
         }
+    }
+}
+
+fn record_read(
+    context: &DrillContext<'_>,
+    stream: &str,
+    node: &str,
+    read: Result<ReplicaFiles, String>,
+) {
+    let unreadable = match read {
+        Ok(files) if files.hides_messages => {
+            let reasons = files.unsupported.into_iter().chain(files.defects);
+            Some(reasons.collect::<Vec<_>>().join("; "))
+        }
+        Ok(files) => {
+            context.record(Event::ReplicaRead {
+                stream: stream.to_owned(),
+                node: node.to_owned(),
+                messages: files.messages,
+                defects: files.defects,
+            });
+            files.unsupported
+        }
+        Err(reason) => Some(reason),
+    };
+    if let Some(reason) = unreadable {
+        context.record(Event::ReplicaUnreadable {
+            stream: stream.to_owned(),
+            node: node.to_owned(),
+            reason,
+        });
     }
 }
 
@@ -92,13 +127,13 @@ async fn search_disks(context: &DrillContext<'_>, stream: &str) {
     context.record(Event::StreamMissing { stream });
 }
 
-/// Records the messages of a replica. Returns their number and its defects, or nothing if the node has no files of it.
+/// Records the messages of a replica. Returns nothing if the node has no files of it.
 async fn read_replica(
     context: &DrillContext<'_>,
     spec: &StreamSpec,
     node: &str,
     probes: &[Digest],
-) -> Result<Option<(u64, Vec<String>)>, String> {
+) -> Result<Option<ReplicaFiles>, String> {
     let (stream, cluster) = (spec.name.clone(), context.cluster());
     let target = context.artifacts.store(&stream, node);
     let taken = context
@@ -119,7 +154,7 @@ async fn read_replica(
     );
     let read = lifeboat_wait::spawn_blocking(move || {
         let mut messages = 0;
-        let defects = read_copy(&target, config, &keys, |message| {
+        let files = read_copy(&target, config, &keys, |message| {
             if !message.id.is_empty() || !probes.contains(&message.payload) {
                 let (stream, node) = (stream.clone(), node.clone());
                 history.record(Event::ReplicaMessage {
@@ -130,18 +165,19 @@ async fn read_replica(
                 messages += 1;
             }
         })?;
-        Ok(Some((messages, defects)))
+        Ok(Some(ReplicaFiles { messages, ..files }))
     });
     read.await.map_err(|error| error.to_string())?
 }
 
-/// Passes on the messages of a store. Returns its defects.
+/// Passes on the messages of a store, unless a file in a later format hides some.
 fn read_copy(
     copy: &Path,
     config: Map<String, Value>,
     keys: &StoreKeys,
     mut on_message: impl FnMut(Fingerprint),
-) -> Result<Vec<String>, String> {
+) -> Result<ReplicaFiles, String> {
+    let was_limited = removes_messages(&config);
     let scan = || {
         let archive = Archive::open(copy).map(|archive| archive.with_keys(keys));
         let scanned = archive.and_then(|archive| Ok((archive.scan(Level::Content)?, archive)));
@@ -160,15 +196,32 @@ fn read_copy(
             scan()?,
         ),
     };
-    let read = archive.readable_messages(&scan.live, &mut |message| {
-        on_message(message.to_stored().fingerprint());
-        Ok(())
-    });
-    read.map_err(|error| error.to_string())?;
-    Ok(defect
-        .into_iter()
-        .chain(scan.defects.serious().map(ToString::to_string))
-        .collect())
+    let is_limited = (scan.meta.as_ref()).is_none_or(|meta| removes_messages(&meta.config));
+    let hides_messages =
+        !scan.unread_blocks.is_empty() || (scan.has_unread_index && (was_limited || is_limited));
+    if !hides_messages {
+        let read = archive.readable_messages(&scan.live, &mut |message| {
+            on_message(message.to_stored().fingerprint());
+            Ok(())
+        });
+        read.map_err(|error| error.to_string())?;
+    }
+    let serious = scan.defects.serious();
+    let proved = serious.filter(|defect| !defect.is_unsupported());
+    let unsupported = scan.defects.unsupported().next();
+    Ok(ReplicaFiles {
+        messages: 0,
+        defects: (defect.into_iter())
+            .chain(proved.map(ToString::to_string))
+            .collect(),
+        unsupported: unsupported.map(|defect| format!("a part is unsupported: {defect}")),
+        hides_messages,
+    })
+}
+
+/// Whether limits or consumers remove messages of a stream. Only the index records that; other removals leave tombstones.
+fn removes_messages(config: &Map<String, Value>) -> bool {
+    Retention::from_config(config).removes_messages() || Expiry::from_config(config).is_set()
 }
 
 /// Replaces the configuration in a copied store if it has not the name of the stream, because the checksums of

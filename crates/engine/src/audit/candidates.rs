@@ -48,6 +48,8 @@ impl Reading<'_> {
         if let Some(damage) = assessment.defects.first_damage() {
             return Err(format!("{damage}; {SALVAGE}"));
         }
+        let readable = assessment.defects.check();
+        readable.map_err(|error| error.to_string())?;
         backup.missing = assessment.missing();
         Ok(Some(Baseline::of_backup(
             &files,

@@ -14,7 +14,7 @@ use lifeboat_archive::internal::offline::{
     Assessment, BackupFiles, Resumption, assess, assess_scan,
 };
 use lifeboat_archive::internal::{
-    Archive, ArchiveError, Consumer, DefectKind, Level, MessageTotals, Scan, Sequences,
+    Archive, Consumer, DefectKind, Level, MessageTotals, Scan, Sequences,
 };
 
 /// A verified backup.
@@ -85,9 +85,7 @@ impl StreamBackup {
         if let Some(defect) = defects.find(|defect| defect.kind == DefectKind::Manifest) {
             return Err(invalid(defect.to_string()));
         }
-        if let Some(defect) = assessment.defects.first_damage() {
-            return Err(ArchiveError::Damaged(defect.clone()).into());
-        }
+        assessment.defects.check()?;
         let missing = assessment.missing();
         let (Some(archive), Some(scan)) = (files.archive.clone(), assessment.scan) else {
             return Err(invalid(String::from("it has no archive")));

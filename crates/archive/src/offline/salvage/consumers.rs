@@ -44,6 +44,8 @@ struct Copies {
     with_state: BTreeSet<usize>,
     /// Whether a source with damage has it. Servers 2.10 write no state before the first delivery.
     may_have_lost_state: bool,
+    /// Whether a source has its state in a later format.
+    has_unread_state: bool,
 }
 
 impl Consumers {
@@ -145,12 +147,17 @@ impl Consumers {
                 ack_floor: start,
                 ..ConsumerState::default()
             };
-            if copies.may_have_lost_state && chosen.is_none() {
+            if (copies.may_have_lost_state || copies.has_unread_state) && chosen.is_none() {
                 self.lost_positions.insert(name.to_owned());
+                let fate = if copies.has_unread_state {
+                    "has an unsupported format"
+                } else {
+                    "is lost"
+                };
                 self.findings.add(
                     topics::NOT_SALVAGED,
                     format!(
-                        "the position of consumer {name} is lost, so it starts at the first message"
+                        "the position of consumer {name} {fate}, so it starts at the first message"
                     ),
                 );
             } else if last > 0 {
@@ -286,6 +293,7 @@ fn add_source(number: usize, survey: &Survey, all: &mut BTreeMap<String, Copies>
         copies.holders.insert(number);
         copies.may_have_lost_state |=
             survey.is_damaged() || survey.source.earlier.is_some() || !consumer.check().is_empty();
+        copies.has_unread_state |= survey.unread_states.contains(&consumer.name);
         if !survey.lost_configs.contains(&consumer.name) {
             copies.config.get_or_insert_with(|| consumer.clone());
         }

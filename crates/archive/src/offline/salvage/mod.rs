@@ -15,6 +15,7 @@ mod consumers;
 mod discover;
 mod evictions;
 mod forks;
+mod gaps;
 mod merge;
 mod options;
 mod plan;
@@ -29,6 +30,7 @@ mod source;
 mod stream;
 mod subjects;
 mod survey;
+mod unsupported;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::{Map, Value};
-
 use super::super::manifest::SalvageRecord;
 use super::super::rewrite_source::is_mirror;
+use super::gaps::removes_only_oldest;
 use super::ranges::Ranges;
 use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
-use crate::model::{Retention, RetentionPolicy, parse_time_ns};
+use crate::model::parse_time_ns;
 use crate::resync::Resync;
 use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;
-use crate::visitor::{Item, LostPart};
+use crate::visitor::{Item, LostPart, UnreadPart};
 use crate::{
     ArchiveFormat, Defect, DefectKind, Expiry, Message, ReadCallback, Result, StreamState,
     VisitResult,
@@ -60,27 +59,12 @@ fn read(source: Source, format: ArchiveFormat, on_read: Option<&ReadCallback>) -
         Some(archive) => archive.walk(&mut |item| reading.visit(item))?,
         None => {
             reading.gap = Gap::Damage;
-            let defect = match reading.survey.source.unread {
-                Some(_) => DefectKind::Metadata
-                    .at("its key files", "they are damaged, or need another key"),
-                None => DefectKind::Truncated.at("the backup", "its archive is missing"),
-            };
-            reading.survey.defects.push(defect);
+            reading.has_unread_block = reading.survey.source.later_format.is_some();
+            let survey = &mut reading.survey;
+            survey.defects.push(survey.source.explain_missing_archive());
         }
     }
     Ok(reading.finish())
-}
-
-/// Whether a stream has gaps only where clients deleted messages.
-fn removes_only_oldest(config: &Map<String, Value>) -> bool {
-    let retention = Retention::from_config(config);
-    let fields = ["allow_msg_ttl", "allow_msg_schedules", "allow_rollup_hdrs"];
-    retention.policy == RetentionPolicy::Limits
-        && retention.per_subject.is_none()
-        && !is_mirror(config)
-        && !fields
-            .iter()
-            .any(|field| config.get(*field) == Some(&Value::Bool(true)))
 }
 
 /// What lies between the last record and the next one.
@@ -108,6 +92,8 @@ struct Reading {
     subjects: Subjects,
     has_unread_files: bool,
     has_damaged_index: bool,
+    /// Whether a block in a later format follows the last record.
+    has_unread_block: bool,
 }
 
 impl Reading {
@@ -153,6 +139,16 @@ impl Reading {
             Item::Lost(LostPart::Config) => survey.meta = None,
             Item::Lost(LostPart::ConsumerConfig(name)) => drop(survey.lost_configs.insert(name)),
             Item::Lost(LostPart::ConsumerState(name)) => drop(survey.lost_states.insert(name)),
+            Item::Unread(UnreadPart::Block) => {
+                // Like damage, it can hide messages and tombstones.
+                self.gap = Gap::Damage;
+                self.has_unread_block = true;
+            }
+            Item::Unread(UnreadPart::Index) => survey.has_unread_index = true,
+            Item::Unread(UnreadPart::ConsumerState(name)) => {
+                survey.lost_states.insert(name.clone());
+                survey.unread_states.insert(name);
+            }
         }
         Ok(())
     }
@@ -164,7 +160,7 @@ impl Reading {
         let has_ended = self.index.is_some() || !self.survey.consumers.is_empty();
         self.has_unread_files |= [Entry, TooLarge].contains(&defect.kind) && is_store;
         self.has_unread_files |= defect.kind == ServerError;
-        self.has_damaged_index |= defect.place == "index.db" && defect.kind != DefectKind::NoIndex;
+        self.has_damaged_index |= defect.place == "index.db" && defect.is_damage();
         if [NotClosed, Truncated].contains(&defect.kind) && !has_ended && !is_store {
             self.has_unread_files = true;
         }
@@ -195,12 +191,18 @@ impl Reading {
         if self.gap == Gap::Damage {
             self.survey.damaged.push(self.previous + 1, sequence);
         }
+        if std::mem::take(&mut self.has_unread_block) {
+            self.survey.unread.push(self.previous + 1, sequence - 1);
+        }
         (self.gap, self.previous) = (Gap::Nothing, sequence);
     }
 
     fn finish(mut self) -> Survey {
         self.survey.present = std::mem::take(&mut self.present).finish();
         self.survey.deleted = std::mem::take(&mut self.deleted).finish();
+        if self.has_unread_block {
+            self.survey.unread.push(self.previous + 1, u64::MAX);
+        }
         let mut index = self.index.take();
         let mut is_accepted =
             (index.as_ref()).is_some_and(|index| index.is_accepted(&self.blocks, self.last_hash));

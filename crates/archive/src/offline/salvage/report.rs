@@ -70,6 +70,9 @@ pub struct SalvagedStream {
     pub consumers: usize,
     /// The sequences that no source has, in ascending order.
     pub lost: Vec<LostRange>,
+    /// The sequences that only a file in a later format can have, or show as deleted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unsupported: Vec<LostRange>,
     /// Number of messages that are left out because another source proves their deletion.
     pub deleted: u64,
     /// Number of messages that are left out because newer ones or the limits have removed them.
@@ -117,6 +120,17 @@ pub struct LostRange {
     pub before: Option<String>,
     /// Whether no damage is visible there, so that the stream may have removed the messages itself.
     pub may_be_deleted: bool,
+}
+
+impl LostRange {
+    /// Names the sequences, such as "5 to 9".
+    pub fn sequences(&self) -> String {
+        match self.last_sequence {
+            Some(last) if last == self.first_sequence => last.to_string(),
+            Some(last) => format!("{} to {last}", self.first_sequence),
+            None => format!("{} and later ones", self.first_sequence),
+        }
+    }
 }
 
 impl fmt::Display for LostRange {

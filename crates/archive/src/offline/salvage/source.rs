@@ -12,7 +12,9 @@ use super::options::SalvageOptions;
 use crate::model::Origin;
 use crate::resync::Resync;
 use crate::visitor::{Item, LostPart};
-use crate::{Archive, ArchiveFormat, VisitStop, files, is_valid_name};
+use crate::{
+    Archive, ArchiveError, ArchiveFormat, Defect, DefectKind, VisitStop, files, is_valid_name,
+};
 
 /// One copy of a stream.
 #[derive(Debug, Clone, Default)]
@@ -34,9 +36,22 @@ pub(super) struct Source {
     pub(super) origin: Origin,
     /// Why no key opens it.
     pub(super) unread: Option<String>,
+    /// Set in place of `archive` if the whole archive has a later format.
+    pub(super) later_format: Option<Defect>,
 }
 
 impl Source {
+    /// Returns why a source has no archive.
+    pub(super) fn explain_missing_archive(&self) -> Defect {
+        match (&self.later_format, &self.unread) {
+            (Some(defect), _) => defect.clone(),
+            (None, Some(_)) => {
+                DefectKind::Metadata.at("its key files", "they are damaged, or need another key")
+            }
+            (None, None) => DefectKind::Truncated.at("the backup", "its archive is missing"),
+        }
+    }
+
     /// Whether the manifest confirms `backup.json`. Not set without one.
     pub(super) fn has_intact_metadata(&self) -> Option<bool> {
         let manifest = self.backup.manifest.as_ref()?;
@@ -52,7 +67,7 @@ pub(super) fn with_name(mut source: Source, options: &SalvageOptions) -> Result<
             stream: None,
             format: ArchiveFormat::Block,
         };
-        archive.resyncing(resync).walk(&mut |item| {
+        let walked = archive.resyncing(resync).walk(&mut |item| {
             if let Item::Stream(meta) = item {
                 archived = Some(meta.name);
             } else if let Item::Lost(LostPart::Config) = item {
@@ -61,7 +76,14 @@ pub(super) fn with_name(mut source: Source, options: &SalvageOptions) -> Result<
                 return Err(VisitStop::EndedEarly);
             }
             Ok(())
-        })?;
+        });
+        match walked {
+            Err(ArchiveError::LaterFormat(defect)) => {
+                source.archive = None;
+                source.later_format = Some(defect);
+            }
+            walked => walked?,
+        }
     }
     let directory = source
         .path
@@ -94,6 +116,9 @@ pub(super) fn with_name(mut source: Source, options: &SalvageOptions) -> Result<
         .flatten()
         .find(|name| is_valid_name(name))
     else {
+        if let Some(defect) = source.later_format {
+            return Err(ArchiveError::LaterFormat(defect).into());
+        }
         let has_control = |name: &str| name.contains(char::is_control);
         let reason = match candidates.into_iter().flatten().any(has_control) {
             true => {

@@ -24,6 +24,7 @@ use super::reading::survey;
 use super::report::{LostRange, SalvagedStream};
 use super::source::Source;
 use super::survey::{Survey, measure_progress};
+use super::unsupported;
 use crate::block_archive::MAX_RECORD_BYTES;
 use crate::model::config::StreamConfig;
 use crate::model::finding::topics;
@@ -36,6 +37,7 @@ use crate::{
 const DESCRIBED_RANGES: usize = 100;
 const AMBIGUOUS: &str = "has different lengths in the sources, so the saved one may be wrong";
 const NO_FILES: &str = "its backup has no archive, or was interrupted before it";
+const NO_KNOWN_FORMAT: &str = "no source has a format that this release can read";
 const NO_CONFIG: &str = "no source has its intact configuration; pass one with --config";
 
 /// Fills in the report of a stream, and writes its backup to `target`. Returns the manifest.
@@ -51,6 +53,12 @@ pub(super) fn salvage_stream(
         surveys.push(survey(source, on_read)?);
     }
     report.sources = surveys.iter().map(Survey::summary).collect();
+    let is_later = |survey: &Survey| survey.source.later_format.is_some();
+    if surveys.iter().all(is_later) {
+        unsupported::add_findings(report, &surveys);
+        report.error = Some(NO_KNOWN_FORMAT.to_owned());
+        return Ok(None);
+    }
     let offered: Vec<_> = surveys.iter().map(Survey::live).collect();
     let agreement = reconcile(&mut surveys)?;
     if let Some(fork) = agreement.fork {
@@ -79,7 +87,11 @@ pub(super) fn salvage_stream(
     for consumer in &mut consumers.all {
         consumer.reset_to_end(plan.last_sequence);
     }
-    add_losses(report, &plan, &(agreement.ambiguous & &plan.live));
+    let unsaved = plan.lost.iter().cloned();
+    (report.unsupported, report.lost) =
+        unsaved.partition(|range| unsupported::is_unsupported(range, &surveys));
+    add_losses(report, &(agreement.ambiguous & &plan.live));
+    unsupported::add_findings(report, &surveys);
     report
         .findings
         .add_all(topics::SALVAGE_REMARK, agreement.notes);
@@ -156,11 +168,7 @@ fn rewrite_source(
 
 fn describe(lost: &[LostRange]) -> Vec<String> {
     let (described, rest) = lost.split_at(lost.len().min(DESCRIBED_RANGES));
-    let rest = rest.iter().map(|range| match range.last_sequence {
-        Some(last) if last == range.first_sequence => last.to_string(),
-        Some(last) => format!("{} to {last}", range.first_sequence),
-        None => format!("{} and later ones", range.first_sequence),
-    });
+    let rest = rest.iter().map(LostRange::sequences);
     let rest = Some(rest.collect::<Vec<_>>().join(", ")).filter(|rest| !rest.is_empty());
     let rest = rest.map(|rest| format!("these sequences are lost too: {rest}"));
     described
@@ -170,10 +178,10 @@ fn describe(lost: &[LostRange]) -> Vec<String> {
         .collect()
 }
 
-fn add_losses(report: &mut SalvagedStream, plan: &Plan, ambiguous: &Sequences) {
+fn add_losses(report: &mut SalvagedStream, ambiguous: &Sequences) {
     report
         .findings
-        .add_all(topics::NOT_SALVAGED, describe(&plan.lost));
+        .add_all(topics::NOT_SALVAGED, describe(&report.lost));
     for sequence in ambiguous.iter().take(DESCRIBED_RANGES) {
         let text = format!("the subject of sequence {sequence} {AMBIGUOUS}");
         report.add(topics::NOT_SALVAGED, text);
@@ -185,7 +193,6 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
     (report.first_sequence, report.last_sequence) =
         (plan.live.min().unwrap_or(0), plan.live.max().unwrap_or(0));
     (report.deleted, report.possibly_revived) = (plan.deleted, plan.possibly_revived);
-    report.lost.clone_from(&plan.lost);
     if plan.deleted > 0 {
         let messages = count(plan.deleted, "message");
         report.add(topics::SALVAGE_REMARK, format!(
@@ -268,7 +275,7 @@ fn add_ends(report: &mut SalvagedStream, newest: &[&Survey], can_revive: bool) {
     } else if !is_exact && can_revive {
         let text = "no disk has a current index, so messages that the stream had purged can be among the saved ones";
         report.add(topics::OUTDATED_INDEX, text);
-    } else if !is_exact {
+    } else if !is_exact && !store.has_unread_index {
         let text = "no disk has a current index, as after a crash; the result ends with the last message that reached a disk";
         report.add(topics::SALVAGE_REMARK, text);
     }

@@ -37,6 +37,11 @@ pub(super) struct Survey {
     pub(super) suspect: Ranges,
     /// Where damage is visible. A range includes the sequence after the damage, which can have hit only tombstones.
     pub(super) damaged: Ranges,
+    /// Where it has blocks in a later format.
+    pub(super) unread: Ranges,
+    pub(super) has_unread_index: bool,
+    /// The consumers whose states have a later format.
+    pub(super) unread_states: BTreeSet<String>,
     /// Whether its end is destroyed, so that the stream may have had later sequences.
     pub(super) has_open_end: bool,
     /// Whether it shows all deletions, whatever is damaged.
@@ -151,6 +156,7 @@ impl Survey {
             defects: self
                 .defects
                 .serious()
+                .filter(|defect| !defect.is_unsupported())
                 .take(SHOWN_DEFECTS)
                 .map(ToString::to_string)
                 .collect(),

@@ -173,6 +173,7 @@ async fn attempt(
             defect: ArchiveError::Damaged(defect.clone()),
         });
     }
+    received.scan.defects.check()?;
     // The positions of consumers have to be read before the snapshot, but without a meta leader only that has their names.
     let names = received.scan.consumers.iter().map(|one| &one.name);
     if before.unnamed_consumers > 0

@@ -5,6 +5,8 @@ topics! {
     NOT_SALVAGED: Incomplete = "not-salvaged";
     /// A disk's index is outdated, so a salvage can bring purged messages back.
     OUTDATED_INDEX: Unchecked = "outdated-index";
+    /// A source of a salvage has a file of a later nats-server, which this release can't read.
+    UNSUPPORTED_FILE: Unchecked = "unsupported-file";
     /// A server runs on a disk that is salvaged, and may not have written all its messages.
     DISK_IN_USE: Unchecked = "disk-in-use";
     /// How a salvage has combined its sources.
