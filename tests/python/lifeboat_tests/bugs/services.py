@@ -162,8 +162,9 @@ async def stops_pulling_after_deployment(shop: Shop) -> None:
     is_stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, is_stopped.set)
     await is_stopped.wait()
-    worker.cancel()
-    await asyncio.wait([worker])
+    # nats-py can swallow a cancellation while it flushes.
+    while worker.cancel():
+        await asyncio.sleep(0.01)
     if not shop.is_fixed:
         await shop.js.delete_consumer("ORDERS", "billing")
     await shop.client.close()
