@@ -15,3 +15,9 @@ def find_lifeboat() -> str:
     if not found:
         sys.exit(f"error: {name} was not found; set LIFEBOAT to the path of the binary")
     return os.path.abspath(found)
+
+
+def find_go() -> str:
+    """Prefers the Go of `tests/install`, because the one in the path can be older."""
+    installed = ROOT / "target/tools/bin/go"
+    return str(installed) if installed.exists() else "go"

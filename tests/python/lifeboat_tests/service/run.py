@@ -16,7 +16,7 @@ from pathlib import Path
 
 from lifeboat_nats import FAULTS
 
-from lifeboat_tests.paths import ROOT, find_lifeboat
+from lifeboat_tests.paths import ROOT, find_go, find_lifeboat
 from lifeboat_tests.service.mistakes import MISTAKES, Mistake
 
 RUN_SECONDS = 300
@@ -75,7 +75,7 @@ def prepare_go(case: Case, directory: Path) -> list[str]:
     shutil.copytree(ROOT / "clients/go", directory / "go/src/lifeboat")
     variables = {"GO111MODULE": "off", "GOPATH": f"{directory}/go:/usr/share/gocode"}
     subprocess.run(
-        ["go", "test", "-c", "-o", "shop.test"],
+        [find_go(), "test", "-c", "-o", "shop.test"],
         cwd=directory,
         env={**os.environ, **variables},
         check=True,
