@@ -16,6 +16,6 @@ jobs:
         server: ["2.14.6", "2.15.1"]
     steps:
       - uses: actions/checkout@v5
-      - uses: OWNER/lifeboat/run@v0.2.0
+      - uses: OWNER/lifeboat/run@v0.3.0
         with:
           command: drill run drills/*.toml --server-version ${{ matrix.server }}

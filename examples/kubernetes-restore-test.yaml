@@ -29,7 +29,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: lifeboat
-              image: registry.example/lifeboat:0.2.0
+              image: registry.example/lifeboat:0.3.0
               securityContext:
                 allowPrivilegeEscalation: false
                 capabilities: { drop: [ALL] }

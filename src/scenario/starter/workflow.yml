@@ -10,6 +10,6 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-      - uses: OWNER/lifeboat/run@v0.2.0
+      - uses: OWNER/lifeboat/run@v0.3.0
         with:
           command: {command}

@@ -401,7 +401,7 @@ done""",
 def matrix_runs_as_an_indexed_job(case: Case) -> None:
     version = case.output("nats-server --version").split(" v")[1].strip()
     changes = {
-        "registry.example/lifeboat:0.2.0": "lifeboat.test/lifeboat:1",
+        "registry.example/lifeboat:0.3.0": "lifeboat.test/lifeboat:1",
         "value: core": 'value: "r1-restored-from-backup r1-without-backup"',
         "2.14.6,2.15.1": version,
         'cpu: "1", memory: 2Gi': "cpu: 10m",
