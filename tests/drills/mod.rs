@@ -17,6 +17,7 @@ mod init;
 mod init_runbooks;
 mod lab;
 mod lab_clients;
+mod later_files;
 mod limits;
 mod long_histories;
 pub(crate) mod matrix;
