@@ -1,7 +1,5 @@
 """Lifeboat stays within what a server allows its clients."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

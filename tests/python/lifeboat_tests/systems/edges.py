@@ -1,7 +1,5 @@
 """Leaf nodes: restores to a standalone one, and backups of its hub."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

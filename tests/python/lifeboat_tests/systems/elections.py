@@ -1,7 +1,5 @@
 """A restored stream is the same stream, whichever of its replicas leads."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start, update
@@ -17,7 +15,7 @@ PUBLISHED: dict[str, Json] = {
     "JOBS": {"retention": "workqueue", "placement": {"cluster": "c"}},
     "SEALED": {},
 }
-STREAMS = PUBLISHED | {
+STREAMS: dict[str, Json] = PUBLISHED | {
     "MIRROR": {"mirror": {"name": "FILE"}},
     "SOURCE": {"sources": [{"name": "FILE", "opt_start_time": "2020-01-01T00:00:00Z"}]},
 }
@@ -86,7 +84,9 @@ async def source_copies_nothing_twice_on_three_nodes(path: Path) -> None:
             await expect_messages(shop, "ALL", payloads)
 
 
-async def replica_with_another_creation_time_is_named_on_three_nodes(path: Path) -> None:
+async def replica_with_another_creation_time_is_named_on_three_nodes(
+    path: Path,
+) -> None:
     async def reject_declaration(request: Request) -> Json | None:
         return BAD_REQUEST if request.subject.endswith("CREATE.ORDERS") else None
 

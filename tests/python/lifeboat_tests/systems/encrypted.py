@@ -1,7 +1,5 @@
 """No command leaves a plain copy of a stream whose repository is encrypted."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -99,7 +99,9 @@ async def recovery_without_logins_takes_those_of_the_backup(path: Path) -> None:
         await servers.expect(0, f"backup system b {servers.logins()}")
         await shop.api("STREAM.DELETE.ORDERS")
 
-        await servers.expect(0, f"triage --apply --yes {SYSTEM} --backups b", "came back")
+        await servers.expect(
+            0, f"triage --apply --yes {SYSTEM} --backups b", "came back"
+        )
         assert len(await shop.read("ORDERS")) == 3
 
 

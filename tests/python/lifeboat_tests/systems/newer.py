@@ -255,7 +255,9 @@ async def probe_of_a_killed_restore_is_ignored_and_deleted(path: Path) -> None:
         await servers.expect(0, f"backup account b {SHOP}")
         saved = [entry.name for entry in (path / "b").iterdir() if entry.is_dir()]
         assert saved == ["ORDERS"]
-        await servers.expect(0, f"audit --backups b {SHOP} --allow-single-replica ORDERS")
+        await servers.expect(
+            0, f"audit --backups b {SHOP} --allow-single-replica ORDERS"
+        )
 
         await servers.expect(0, f"restore account b {SHOP} --if-exists skip")
         assert await shop.streams() == ["ORDERS"]

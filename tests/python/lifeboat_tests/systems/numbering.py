@@ -1,7 +1,5 @@
 """Cases for the numbers and the times of the points of a system."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.systems.servers import Servers

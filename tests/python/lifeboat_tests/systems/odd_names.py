@@ -1,7 +1,5 @@
 """Streams and consumers whose names have invisible characters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.systems.servers import Servers

@@ -1,7 +1,5 @@
 """A repair takes nothing from a running stream, unless the user asks for that."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import shop_servers, start

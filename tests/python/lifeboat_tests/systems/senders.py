@@ -1,7 +1,5 @@
 """The user that a continuous backup records for a request."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

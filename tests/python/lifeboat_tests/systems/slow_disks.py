@@ -1,7 +1,5 @@
 """A replacement leaves a stream, also if the server stores its messages slowly."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

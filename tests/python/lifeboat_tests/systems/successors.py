@@ -1,7 +1,5 @@
 """A continuous backup finds the other servers of its cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

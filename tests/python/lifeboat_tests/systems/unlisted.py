@@ -1,7 +1,5 @@
 """A meta leader that is cut off lists the streams without the newest ones."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path
