@@ -148,7 +148,7 @@ fn check_lists_the_commands_and_rejects_invalid_apps() {
         lifeboat.call(&["drill", "check", &lifeboat.scenario("app.toml", &text)])
     };
     let listed = check("touch ran", "", WORK).expect_code(0).stdout;
-    assert!(listed.contains("app shop: touch ran"), "{listed}");
+    assert!(listed.contains("app shop: touch …"), "{listed}");
     assert!(!lifeboat.home.path().join("ran").exists());
     for (command, app, step, expected) in [
         (" ", "", WORK, "expected a shell command"),

@@ -82,7 +82,7 @@ async def test_client_may_purge_a_declared_stream() -> None:
 
 
 async def test_ignored_failure_of_a_step_fails_the_drill() -> None:
-    with pytest.raises(DrillFailed, match="exit 3"):
+    with pytest.raises(DrillFailed, match="exited with 3"):
         async with one_node() as drill:
             await place_orders(drill, 1)
             with pytest.raises(StepFailed):
