@@ -21,7 +21,7 @@ pub enum Identity {
 }
 
 /// The account that data comes from. By default, nothing is known.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Origin {
@@ -37,6 +37,16 @@ pub struct Origin {
     /// Whether the running server is known to be standalone. A leaf node has a cluster name even then.
     #[serde(skip)]
     pub is_standalone: bool,
+}
+
+/// `is_standalone` only chooses words, and no file has it. So an origin equals its stored form.
+impl PartialEq for Origin {
+    fn eq(&self, other: &Self) -> bool {
+        self.account == other.account
+            && self.domain == other.domain
+            && self.clusters == other.clusters
+            && self.is_drill == other.is_drill
+    }
 }
 
 impl Origin {
