@@ -46,7 +46,7 @@ pub(crate) struct Replacement {
     pub(crate) consumers: Vec<Consumer>,
     /// The consumer that the user has asked to replace.
     pub(crate) replaced_consumer: Option<String>,
-    /// By the key with which headers name the upstream. The others are read from their servers.
+    /// By the key with which headers name the upstream. What they lack is read from the servers.
     pub(crate) upstreams: BTreeMap<String, UpstreamSnapshot>,
 }
 

@@ -125,15 +125,14 @@ impl Links {
         Ok(())
     }
 
-    /// Returns the messages that no upstream without a snapshot is known to have at their origins.
+    /// Returns the messages that no running upstream is known to have at their origins. A busy one has more than its snapshot.
     pub(super) async fn ask_servers(
         &self,
         connection: &Connection,
         mut absent: Vec<Record>,
     ) -> Vec<Record> {
         for (index, link) in self.links.iter().enumerate() {
-            let Some(upstream) = UpstreamName::of(&link.config).filter(|_| link.snapshot.is_none())
-            else {
+            let Some(upstream) = UpstreamName::of(&link.config) else {
                 continue;
             };
             let origin_of = |record: &Record| {
