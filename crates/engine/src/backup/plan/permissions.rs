@@ -22,6 +22,8 @@ enum Purpose {
     Snapshot,
     StepDown,
     ConsumerInfo,
+    /// It gives the replicas one creation time.
+    Declaration,
 }
 
 struct Permission {
@@ -74,6 +76,7 @@ impl RestorePlan {
     /// Only a restore that deletes nothing can go unchecked.
     fn can_do_without(&self, purpose: Purpose) -> bool {
         let is_harmless = match purpose {
+            Purpose::Declaration => return true,
             Purpose::Restore => false,
             Purpose::Update => !self.needs_temporary_settings(),
             Purpose::Snapshot => true,
@@ -111,7 +114,10 @@ impl RestorePlan {
             snapshot: denied(Purpose::Snapshot),
             step_down: denied(Purpose::StepDown),
             consumer_info: denied(Purpose::ConsumerInfo),
+            declaration: denied(Purpose::Declaration),
         };
+        self.findings
+            .add_all(topics::UNEQUAL_REPLICAS, self.waivers.describe_replicas());
         self.findings
             .add_all(topics::NOT_COMPARED, self.waivers.describe());
         if self.waivers.update {
@@ -184,6 +190,9 @@ fn required_permissions(
     }
     if plan.replicas() > 1 && options.every_replica {
         permissions.push(own("LEADER.STEPDOWN", Purpose::StepDown));
+    }
+    if plan.shares_creation_time() {
+        permissions.push(own("CREATE", Purpose::Declaration));
     }
     if plan.existing.is_some() {
         permissions.push(own("DELETE", Purpose::Restore));

@@ -312,9 +312,9 @@ impl RestorePlan {
         self.has_default_consumer_limit && self.consumers.len() > 1
     }
 
-    /// Whether its replicas have to agree on their creation time.
+    /// Whether the restore gives its replicas one creation time.
     pub(crate) fn shares_creation_time(&self) -> bool {
-        self.has_identity && self.replicas() > 1
+        self.has_identity && self.replicas() > 1 && self.waivers.declaration.is_none()
     }
 
     /// Whether the restore sends the archive to the server.

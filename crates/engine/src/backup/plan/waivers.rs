@@ -9,9 +9,18 @@ pub(crate) struct Waivers {
     pub(crate) snapshot: Option<String>,
     pub(crate) step_down: Option<String>,
     pub(crate) consumer_info: Option<String>,
+    pub(crate) declaration: Option<String>,
 }
 
 impl Waivers {
+    pub(crate) fn describe_replicas(&self) -> Option<String> {
+        let subject = self.declaration.as_ref()?;
+        Some(format!(
+            "its replicas keep different creation times, because the user may not publish to {subject}, so a source can copy all \
+             messages again after an election; restart its servers one at a time before a source reads this stream"
+        ))
+    }
+
     /// Says what the comparison leaves out.
     pub(crate) fn describe(&self) -> Option<String> {
         let omissions = [
