@@ -59,7 +59,7 @@ async def restore_without_snapshots_and_updates(servers: RestrictedServers) -> N
         restore, code = f"restore account b {OPS}", 11 if texts else 0
         if replicas > 1:
             # These users may not declare a stream, which aligns its creation times.
-            await servers.expect(12, f"{restore} --dry-run", "unequal-replicas")
+            await servers.expect(12, f"{restore} --dry-run", "different creation times")
             restore += " --allow unequal-replicas"
         await servers.expect(code, f"{restore} --dry-run", *texts)
         result = await servers.expect(code, restore, *texts)
