@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume
+from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.limited import ACCOUNT
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.restricted import RestrictedServers
@@ -57,7 +58,7 @@ async def restore_without_snapshots_and_updates(servers: RestrictedServers) -> N
         for stream in payloads:
             await shop.api(f"STREAM.DELETE.{stream}")
         restore, code = f"restore account b {OPS}", 11 if texts else 0
-        if replicas > 1:
+        if replicas > 1 and VERSION >= "2.15":
             # These users may not declare a stream, which aligns its creation times.
             await servers.expect(12, f"{restore} --dry-run", "different creation times")
             restore += " --allow unequal-replicas"
