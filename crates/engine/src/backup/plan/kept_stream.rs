@@ -13,7 +13,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::newer::{Merge, MergeReport, MergeRequest, Merged};
 use crate::backup::options::KeepNewer;
 use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
-use crate::backup::preservation::Removal;
+use crate::backup::preservation::{Removal, UpstreamState};
 use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories};
@@ -210,6 +210,12 @@ impl RestorePlan {
             saved: &directory,
             backup,
             merged: &merged.backup,
+            // The count that a user accepts has to be an upper bound. Otherwise, the last check decides the rest.
+            upstreams: if self.allows_removal() {
+                UpstreamState::Final
+            } else {
+                UpstreamState::MayBeRestored
+            },
         };
         Ok(MergeForecast {
             removal: merged.plan.find_removal(connection, streams).await?,

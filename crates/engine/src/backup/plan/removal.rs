@@ -5,7 +5,7 @@ use std::path::Path;
 use super::restore_plan::RestorePlan;
 use crate::backup::error::Result;
 use crate::backup::family::Family;
-use crate::backup::preservation::{Removal, Replacement};
+use crate::backup::preservation::{Removal, Replacement, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::model::finding::{Finding, topics};
@@ -17,6 +17,7 @@ pub(crate) struct MergedStreams<'a> {
     pub(crate) saved: &'a Path,
     pub(crate) backup: &'a StreamBackup,
     pub(crate) merged: &'a StreamBackup,
+    pub(crate) upstreams: UpstreamState,
 }
 
 impl RestorePlan {
@@ -36,7 +37,7 @@ impl RestorePlan {
             replaced_consumer: self.newer.only_consumer.clone(),
             upstreams: upstreams.unwrap_or_default(),
         };
-        Box::pin(replacement.find_removal(connection)).await
+        Box::pin(replacement.find_removal(connection, streams.upstreams)).await
     }
 
     pub(super) fn show_removal(&mut self, removal: Removal) {

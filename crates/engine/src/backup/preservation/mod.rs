@@ -32,7 +32,7 @@ use record::Record;
 use upstreams::Links;
 
 pub(crate) use removal::Removal;
-pub(crate) use upstreams::UpstreamSnapshot;
+pub(crate) use upstreams::{UpstreamSnapshot, UpstreamState};
 
 /// A planned replacement of a running stream.
 pub(crate) struct Replacement {
@@ -60,7 +60,11 @@ struct Comparison {
 
 impl Replacement {
     /// Returns what the replacement takes from the running stream.
-    pub(crate) async fn find_removal(self, connection: &Connection) -> Result<Removal> {
+    pub(crate) async fn find_removal(
+        self,
+        connection: &Connection,
+        upstreams: UpstreamState,
+    ) -> Result<Removal> {
         let has_pending = |consumer: &Consumer| !consumer.state.pending.is_empty();
         let mut reports = Vec::new();
         // Without the reports, no acknowledgement after the snapshot counts.
@@ -70,7 +74,9 @@ impl Replacement {
             reports = list.infos;
         }
         let comparison = run_blocking(move || self.compare(&reports)).await??;
-        let absent = comparison.links.ask_servers(connection, comparison.absent);
+        let absent = comparison
+            .links
+            .ask_servers(connection, comparison.absent, upstreams);
         Ok(Removal {
             messages: absent.await.len() as u64,
             skipped: comparison.skipped,

@@ -1,6 +1,6 @@
 //! Finds the absent messages that a mirror or source copies again, because its upstream has them after its new position.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use futures_util::StreamExt as _;
 use serde_json::{Map, Value};
@@ -13,6 +13,17 @@ use crate::jetstream::{Connection, read_messages};
 use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::offline::SourcePositions;
 use lifeboat_archive::internal::{Message, Sequences};
+
+/// The most other messages of a running upstream that are read in search of moved ones.
+const MAX_SEARCHED: u64 = 100_000;
+
+/// Whether the running upstreams are those from which the replacement will copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum UpstreamState {
+    Final,
+    /// The same command can restore them first, which moves their messages ahead. Only a forecast may assume that.
+    MayBeRestored,
+}
 
 /// An upstream as its own repair leaves it.
 #[derive(Debug, Clone)]
@@ -99,67 +110,110 @@ impl Links {
             };
             let origin_of = |record: &Record| record.origin.filter(|origin| origin.link == index);
             let wanted = absent.iter().filter(|record| origin_of(record).is_some());
-            let mut supply: HashMap<_, u64> = wanted.map(|record| (record.payload, 0)).collect();
-            if supply.is_empty() {
+            let wanted: HashSet<_> = wanted.map(|record| record.payload).collect();
+            if wanted.is_empty() {
                 continue;
             }
             let mut ahead = snapshot.content.scan.live.clone();
             ahead.remove_range(..=link.position);
+            let mut supply = Supply::default();
             read(&snapshot.content, &ahead, |message| {
                 let payload = payload_digest(message.payload);
-                supply.entry(payload).and_modify(|copies| *copies += 1);
+                if wanted.contains(&payload) {
+                    supply.add(payload);
+                }
             })?;
             absent.retain(|record| {
                 let Some(origin) = origin_of(record) else {
                     return true;
                 };
-                if snapshot.withdrawn.contains(origin.sequence) {
-                    return false;
-                }
-                let copies = supply.entry(record.payload).or_default();
-                let is_lost = *copies == 0;
-                *copies = copies.saturating_sub(1);
-                is_lost
+                !snapshot.withdrawn.contains(origin.sequence) && !supply.take(record.payload)
             });
         }
         Ok(())
     }
 
-    /// Returns the messages that no running upstream is known to have at their origins. A busy one has more than its snapshot.
+    /// Returns the messages that no running upstream is known to have ahead. A busy one has more than its snapshot.
     pub(super) async fn ask_servers(
         &self,
         connection: &Connection,
         mut absent: Vec<Record>,
+        state: UpstreamState,
     ) -> Vec<Record> {
         for (index, link) in self.links.iter().enumerate() {
             let Some(upstream) = UpstreamName::of(&link.config) else {
                 continue;
             };
+            let login = login_of(connection, upstream);
+            let is_of_link = |record: &Record| record.origin.is_some_and(|at| at.link == index);
             let origin_of = |record: &Record| {
                 let origin = record.origin.filter(|origin| origin.link == index)?;
-                Some(origin.sequence).filter(|sequence| *sequence > link.position)
+                let is_ahead = origin.sequence > link.position;
+                (is_ahead || state == UpstreamState::MayBeRestored).then_some(origin.sequence)
             };
             let origins: Sequences = absent.iter().filter_map(origin_of).collect();
-            let payloads = read_payloads(connection, upstream, origins).await;
+            let payloads = read_payloads(&login, upstream.name, &origins).await;
+            let mut found = Sequences::new();
             absent.retain(|record| {
-                let stored = origin_of(record).and_then(|origin| payloads.get(&origin));
-                !stored.is_some_and(|payload| self.changes_payloads || *payload == record.payload)
+                let is_stored = |origin: &u64| {
+                    let stored = payloads.get(origin);
+                    stored.is_some_and(|stored| self.changes_payloads || *stored == record.payload)
+                };
+                let origin = origin_of(record).filter(is_stored);
+                found.extend(origin);
+                origin.is_none()
             });
+
+            // The merge of an upstream moves its newer messages behind its backup.
+            let lacking = absent.iter().filter(|record| is_of_link(record)).count() as u64;
+            if lacking > 0
+                && let Ok(info) = login.stream_info(upstream.name).await
+            {
+                let first = link.position.saturating_add(1).max(info.state.first_seq);
+                let last = first.saturating_add(lacking + MAX_SEARCHED);
+                let mut ahead = Sequences::new();
+                ahead.insert_range(first..=last.min(info.state.last_seq));
+                let payloads = read_payloads(&login, upstream.name, &(ahead - found)).await;
+                let mut supply = Supply::default();
+                payloads
+                    .into_values()
+                    .for_each(|payload| supply.add(payload));
+                absent.retain(|record| !(is_of_link(record) && supply.take(record.payload)));
+            }
         }
         absent
     }
 }
 
-/// Returns the digests by sequence. They end with the first request that fails.
-async fn read_payloads(
-    connection: &Connection,
-    upstream: UpstreamName<'_>,
-    sequences: Sequences,
-) -> HashMap<u64, u64> {
+/// The number of messages with each payload that an upstream has ahead.
+#[derive(Default)]
+struct Supply(HashMap<u64, u64>);
+
+impl Supply {
+    fn add(&mut self, payload: u64) {
+        *self.0.entry(payload).or_default() += 1;
+    }
+
+    /// Returns whether there was one.
+    fn take(&mut self, payload: u64) -> bool {
+        let copies = self.0.get_mut(&payload).filter(|copies| **copies > 0);
+        copies.map(|copies| *copies -= 1).is_some()
+    }
+}
+
+fn login_of(connection: &Connection, upstream: UpstreamName<'_>) -> Connection {
     let exporter = upstream.exporter(connection);
     let login = exporter.and_then(|exporter| exporter.connection.clone());
-    let login = login.unwrap_or_else(|| upstream.through(connection));
-    let mut messages = Box::pin(read_messages(&login, upstream.name, sequences));
+    login.unwrap_or_else(|| upstream.through(connection))
+}
+
+/// Returns the digests by sequence. They end with the first request that fails.
+async fn read_payloads(
+    login: &Connection,
+    stream: &str,
+    sequences: &Sequences,
+) -> HashMap<u64, u64> {
+    let mut messages = Box::pin(read_messages(login, stream, sequences.clone()));
     let mut payloads = HashMap::new();
     while let Some(message) = messages.next().await {
         match message {

@@ -20,7 +20,7 @@ use crate::backup::overrides::Overrides;
 use crate::backup::plan::plan_stream::{check_target, plan_stream};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
-use crate::backup::preservation::{Removal, Replacement};
+use crate::backup::preservation::{Removal, Replacement, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::Connection;
@@ -291,7 +291,7 @@ impl Member<'_> {
             replaced_consumer: None,
             upstreams: family.upstream_snapshots(),
         };
-        Box::pin(replacement.find_removal(&self.target.connection)).await
+        Box::pin(replacement.find_removal(&self.target.connection, UpstreamState::Final)).await
     }
 
     async fn merge(

@@ -17,6 +17,7 @@ use crate::backup::plan::kept_stream::MergedRestore;
 use crate::backup::plan::lost_streams::NO_LONGER_EMPTY;
 use crate::backup::plan::removal::MergedStreams;
 use crate::backup::plan::restore_plan::RestorePlan;
+use crate::backup::preservation::UpstreamState;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
@@ -201,6 +202,7 @@ impl RestoreJob<'_> {
                 saved,
                 backup: self.backup,
                 merged: &merged.backup,
+                upstreams: UpstreamState::Final,
             };
             let removal = merged.plan.find_removal(self.connection, streams).await?;
             self.plan.object_to(&removal)
