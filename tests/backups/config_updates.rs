@@ -164,3 +164,51 @@ async fn a_mirror_does_not_begin_to_obey_copied_ttls() {
     let config = changed_stream(&context, "COPY", &ttls).await;
     expect_refusal(&context, "COPY", &config, "with allow_msg_ttl").await;
 }
+
+#[tokio::test]
+async fn ttls_are_allowed_unless_a_stored_message_has_one() {
+    let context = TestContext::start(1).await;
+    let ttls = json!({ "allow_msg_ttl": true });
+    context.create_stream("S", 1, &ttls).await;
+    let source = json!({ "sources": [{ "name": "S" }] });
+    context.create_stream("FORMER", 1, &source).await;
+    for sequence in 1..=MESSAGES {
+        let mut headers = HeaderMap::new();
+        headers.insert(if sequence == 4 { "Nats-TTL" } else { "Age" }, "1h");
+        context
+            .publish_acknowledged("S.a", Some(headers), "x".into())
+            .await;
+    }
+    context.wait_messages("FORMER", MESSAGES).await;
+    let config = changed_stream(&context, "FORMER", &json!({ "sources": [] })).await;
+    let _applied = apply(&context, &config, &[]).expect_code(0);
+
+    let config = changed_stream(&context, "FORMER", &ttls).await;
+    expect_refusal(&context, "FORMER", &config, "header of message 4").await;
+
+    context.create_stream("PLAIN", 1, &json!({})).await;
+    fill(&context, "PLAIN").await;
+    let config = changed_stream(&context, "PLAIN", &ttls).await;
+    let _applied = apply(&context, &config, &[]).expect_code(0);
+}
+
+#[tokio::test]
+async fn an_interest_stream_keeps_what_its_source_has_not_copied() {
+    let context = TestContext::start(1).await;
+    let interest = json!({ "retention": "interest" });
+    context.create_stream("JOBS", 1, &interest).await;
+    let consumer = json!({ "durable_name": "C", "ack_policy": "explicit" });
+    let creation = context.connection.create_consumer("JOBS", &consumer);
+    creation.await.unwrap();
+    let source = json!({ "sources": [{ "name": "JOBS" }] });
+    context.create_stream("COPY", 1, &source).await;
+    fill(&context, "JOBS").await;
+
+    let narrower = json!([{ "name": "JOBS", "filter_subject": "JOBS.a" }]);
+    for sources in [json!([]), narrower] {
+        let config = changed_stream(&context, "COPY", &json!({ "sources": sources })).await;
+        expect_refusal(&context, "JOBS", &config, "stop copying messages of JOBS").await;
+    }
+    let config = changed_stream(&context, "COPY", &json!({ "description": "new" })).await;
+    let _applied = apply(&context, &config, &[]).expect_code(0);
+}

@@ -17,6 +17,7 @@ mod read;
 mod removals;
 mod save;
 mod saved_positions;
+mod timers;
 mod witnesses;
 
 pub use apply::{ApplySummary, apply};

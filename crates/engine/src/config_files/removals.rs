@@ -2,22 +2,24 @@
 //!
 //! A server enforces new limits during the update (`UpdateConfig` in `filestore.go`). An interest
 //! stream also removes the messages that a consumer no longer waits for (`updateConfig` in `consumer.go`).
+//! A mirror or source reads an interest stream through such a consumer, and deletes it when it stops copying.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lifeboat_archive::internal::model::config::{StreamConfig, stream_differences};
 use lifeboat_archive::internal::model::effects::{StreamModel, Unknown};
 use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::model::{
-    SubjectPattern, count, filter_patterns, inactive_threshold,
+    SubjectPattern, count, filter_patterns, inactive_threshold, upstream_configs,
 };
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::error::Result;
 use super::read::Config;
+use super::timers::{HeaderSearch, Timer};
 use crate::backup::{BackupError, Eviction, StoredAmount};
 use crate::jetstream::{Connection, RequestError, StreamState};
 
@@ -27,12 +29,8 @@ const EVERYTHING: StoredAmount = StoredAmount {
     bytes: u64::MAX,
     age_ns: u64::MAX,
 };
-/// The settings that make a server act on the headers of stored messages. Delete markers turn TTLs on.
-const TIMERS: [&str; 3] = [
-    "allow_msg_ttl",
-    "subject_delete_marker_ttl",
-    "allow_msg_schedules",
-];
+/// The fields of a mirror or source that select the messages of its upstream.
+const SELECTORS: [&str; 2] = ["filter_subject", "subject_transforms"];
 
 /// The planned change of an existing stream or consumer.
 pub(super) struct Update {
@@ -45,12 +43,15 @@ pub(super) struct Update {
 /// Why an update can remove messages.
 enum Cause {
     Eviction(Eviction),
-    /// A server rejects messages with a TTL or a schedule that the stream does not allow, but copies keep those headers.
-    Timer(String),
+    Timer(Timer),
     Unknown(Unknown),
     NarrowerFilter,
     /// The server deletes the consumer after this time without a client.
     Inactivity(Duration),
+    /// The stream no longer copies this upstream, or copies other subjects of it.
+    ChangedLink {
+        upstream: String,
+    },
 }
 
 /// A stream as its leader reports it.
@@ -64,23 +65,30 @@ struct Content {
     /// The number of messages of each subject. `None` if no cause needs them, or if there are too many.
     #[serde(skip)]
     subjects: Option<BTreeMap<String, u64>>,
+    /// The search for the header of each timer that the update allows.
+    #[serde(skip)]
+    headers: BTreeMap<&'static str, HeaderSearch>,
 }
 
 /// Returns an obstacle for each change that would remove messages, or whose effect on them is unknown.
 pub(super) async fn find_removals(connection: &Connection, updates: &[Update]) -> Result<Findings> {
     let mut findings = Findings::default();
     for update in updates {
-        // Streams are updated before their consumers.
-        let is_exempt = update.consumer.is_some() && ends_interest(updates, &update.stream);
-        if is_exempt || update.causes(EVERYTHING).is_empty() {
-            continue;
-        }
-        let doing = format!("reading the state of stream {}", update.stream);
-        let content = Content::read(connection, update).await;
-        let content = content.map_err(BackupError::request(doing))?;
-        for cause in update.causes(content.amount()) {
-            if update.removes_messages(&cause, &content) {
-                let finding = Finding::new(topics::EVICTING_SETTINGS, update.describe(&cause));
+        for stream in update.streams_at_risk() {
+            // A stream is updated before its consumers, mirrors and sources.
+            let is_reader = update.consumer.is_some() || stream != update.stream;
+            if is_reader && ends_interest(updates, &stream) {
+                continue;
+            }
+            let content = match Content::read(connection, update, &stream).await {
+                Err(error) if error.is_stream_not_found() => continue,
+                content => content.map_err(BackupError::request(format!(
+                    "reading the messages of stream {stream}"
+                )))?,
+            };
+            for cause in update.causes_in(&stream, &content) {
+                let text = update.describe(&cause, &content);
+                let finding = Finding::new(topics::EVICTING_SETTINGS, text);
                 findings.push(finding.of_stream(&update.stream));
             }
         }
@@ -96,14 +104,24 @@ fn ends_interest(updates: &[Update], stream: &str) -> bool {
 }
 
 impl Content {
-    async fn read(connection: &Connection, update: &Update) -> Result<Self, RequestError> {
-        let mut content: Self = connection.ask_leader(&update.stream, &json!({}), 0).await?;
-        let needs_subjects = update
-            .causes(content.amount())
-            .iter()
-            .any(|cause| cause.depends_on_subjects() && update.removes_messages(cause, &content));
-        if needs_subjects {
-            content.subjects = connection.count_by_subject(&update.stream).await?;
+    /// Reads the state, and then the subjects and headers that can rule out a cause.
+    async fn read(
+        connection: &Connection,
+        update: &Update,
+        stream: &str,
+    ) -> Result<Self, RequestError> {
+        let mut content: Self = connection.ask_leader(stream, &json!({}), 0).await?;
+        let causes = update.causes_in(stream, &content);
+        if causes.iter().any(Cause::depends_on_subjects) {
+            content.subjects = connection.count_by_subject(stream).await?;
+        }
+        for cause in causes {
+            if let Cause::Timer(timer) = cause
+                && !content.headers.contains_key(timer.header)
+            {
+                let search = timer.search(connection, stream, &content.state).await?;
+                content.headers.insert(timer.header, search);
+            }
         }
         Ok(content)
     }
@@ -141,6 +159,30 @@ impl Cause {
 }
 
 impl Update {
+    fn stream_at_risk<'a>(&'a self, cause: &'a Cause) -> &'a str {
+        if let Cause::ChangedLink { upstream } = cause {
+            upstream
+        } else {
+            &self.stream
+        }
+    }
+
+    fn streams_at_risk(&self) -> BTreeSet<String> {
+        self.causes(EVERYTHING)
+            .iter()
+            .map(|cause| self.stream_at_risk(cause).to_owned())
+            .collect()
+    }
+
+    /// Returns the causes for which a stream with this content would lose messages.
+    fn causes_in(&self, stream: &str, content: &Content) -> Vec<Cause> {
+        let mut causes = self.causes(content.amount());
+        causes.retain(|cause| {
+            self.stream_at_risk(cause) == stream && self.removes_messages(cause, content)
+        });
+        causes
+    }
+
     fn causes(&self, stored: StoredAmount) -> Vec<Cause> {
         if self.consumer.is_some() {
             self.causes_of_consumer()
@@ -152,16 +194,32 @@ impl Update {
     fn causes_of_stream(&self, stored: StoredAmount) -> Vec<Cause> {
         let evictions = Eviction::find_all(&self.before, &self.after, stored);
         let mut causes: Vec<_> = evictions.into_iter().map(Cause::Eviction).collect();
-        let has_copied_messages = StreamConfig::of(&self.before).is_copy();
         for change in stream_differences(&self.after, &self.before) {
-            if has_copied_messages && change.old.is_null() && TIMERS.contains(&&*change.field) {
-                causes.push(Cause::Timer(change.field));
+            if let Some(timer) = Timer::of_setting(&change.field)
+                && change.old.is_null()
+            {
+                causes.push(Cause::Timer(timer));
             } else {
                 let setting = Config::from_iter([(change.field, change.new)]);
                 causes.extend(StreamModel::of(&setting).err().map(Cause::Unknown));
             }
         }
+        let upstreams = self.upstreams_of_changed_links().into_iter();
+        causes.extend(upstreams.map(|upstream| Cause::ChangedLink { upstream }));
         causes
+    }
+
+    fn upstreams_of_changed_links(&self) -> BTreeSet<String> {
+        let is_kept = |upstream: &str, old: &Value| {
+            upstream_configs(&self.after).any(|(name, new)| {
+                name == upstream && SELECTORS.iter().all(|field| new[field] == old[field])
+            })
+        };
+        upstream_configs(&self.before)
+            // The server leaves a consumer alone that the user has provided.
+            .filter(|(upstream, link)| link["consumer"].is_null() && !is_kept(upstream, link))
+            .map(|(upstream, _)| upstream.to_owned())
+            .collect()
     }
 
     fn causes_of_consumer(&self) -> Vec<Cause> {
@@ -201,7 +259,9 @@ impl Update {
                 content.may_have_subject(|_, messages| messages > *limit)
             }
             Cause::Eviction(Eviction::FirstSequence(first)) => content.state.first_seq < *first,
-            Cause::Eviction(_) | Cause::Timer(_) | Cause::Unknown(_) => true,
+            Cause::Eviction(_) | Cause::Unknown(_) => true,
+            Cause::Timer(timer) => content.headers.get(timer.header) != Some(&HeaderSearch::Absent),
+            Cause::ChangedLink { .. } => is_interest,
             Cause::NarrowerFilter => {
                 is_interest
                     && content.may_have_subject(|subject, _| {
@@ -214,8 +274,9 @@ impl Update {
         }
     }
 
-    fn describe(&self, cause: &Cause) -> String {
-        let (stream, effect) = (&self.stream, describe_effect(cause));
+    fn describe(&self, cause: &Cause, content: &Content) -> String {
+        let stream = &self.stream;
+        let effect = describe_effect(cause, content);
         let remedy = "keep the current value in the file, or make that change with";
         match &self.consumer {
             None => format!("stream {stream}: {effect}; {remedy} `nats stream edit`"),
@@ -226,7 +287,7 @@ impl Update {
     }
 }
 
-fn describe_effect(cause: &Cause) -> String {
+fn describe_effect(cause: &Cause, content: &Content) -> String {
     match cause {
         Cause::Eviction(Eviction::Age(age)) => format!(
             "max_age {} is less than the age of its first message, so the server would remove the oldest messages",
@@ -250,8 +311,16 @@ fn describe_effect(cause: &Cause) -> String {
         Cause::Eviction(Eviction::FirstSequence(first)) => format!(
             "with first_seq {first}, the server would remove the earlier messages at its next start"
         ),
-        Cause::Timer(field) => format!(
-            "with {field}, the server would act on the headers of the copied messages, and could remove them"
+        Cause::Timer(Timer { setting, header }) => match content.headers.get(header) {
+            Some(HeaderSearch::Found { sequence }) => format!(
+                "with {setting}, the server would act on the {header} header of message {sequence}, and could remove it"
+            ),
+            _ => format!(
+                "with {setting}, the server would act on the {header} header of messages that were once copied, and the stream is too large to search for them"
+            ),
+        },
+        Cause::ChangedLink { upstream } => format!(
+            "it would stop copying messages of {upstream}, which that interest stream removes unless another consumer waits for them"
         ),
         Cause::Unknown(unknown) => format!("{unknown}, so the server could remove messages"),
         Cause::NarrowerFilter => String::from(
@@ -267,7 +336,6 @@ fn describe_effect(cause: &Cause) -> String {
 #[cfg(test)]
 mod tests {
     use rstest::rstest;
-    use serde_json::Value;
 
     use super::*;
 
