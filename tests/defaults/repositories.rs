@@ -3,6 +3,7 @@
 cases! {
     encrypted:
     failed_replacement_leaves_no_plain_stream,
+    interrupted_replacement_leaves_no_plain_stream,
     overwritten_bucket_is_encrypted,
     #[ignore = "slow"]
     continued_recovery_reads_what_it_has_encrypted,

@@ -182,7 +182,7 @@ impl Catalog {
             ));
         }
         let mut incidents = self.incidents().await?;
-        incidents.retain(|one| one.point <= number && names.matches(&one.stream));
+        incidents.retain(|incident| incident.point <= number && names.matches(&incident.stream));
         let is_last_good = purpose.resolve(moment, &incidents, Some(location))? == Moment::LastGood;
         let own = if is_last_good && !incidents.is_empty() {
             Moment::LastGood

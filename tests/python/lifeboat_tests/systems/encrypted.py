@@ -1,6 +1,8 @@
 """No command leaves a plain copy of a stream whose repository is encrypted."""
 
+import asyncio
 import os
+import signal
 from pathlib import Path
 
 from lifeboat_tests.systems.jwts import Json
@@ -57,6 +59,32 @@ async def failed_replacement_leaves_no_plain_stream(path: Path) -> None:
             assert result.code != 0 and "back in service" in result.stderr, result
             assert count_encrypted(path) == number
             assert "age --decrypt" in result.stderr, result
+        assert await shop.read("ORDERS") == payloads
+
+
+async def interrupted_replacement_leaves_no_plain_stream(path: Path) -> None:
+    async def interrupt_at_deletion(request: Request) -> None:
+        if request.subject.endswith(".STREAM.DELETE.ORDERS") and not deletions:
+            deletions.append(request)
+            process.send_signal(signal.SIGINT)
+            await asyncio.sleep(0.2)
+
+    deletions: list[Request] = []
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, proxy = await servers.login("shop"), Proxy(servers)
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 5)
+        await add_point(servers)
+        payloads += await shop.publish("ORDERS", 2)
+        await proxy.start("shop")
+
+        proxy.rule = interrupt_at_deletion
+        replace = f"{SOURCE} --if-exists replace --context proxy"
+        process = await servers.spawn(f"lifeboat restore stream ORDERS {replace}")
+        output = await process.communicate()
+        assert process.returncode == 130, output
+        assert count_encrypted(path) == 1, output
         assert await shop.read("ORDERS") == payloads
 
 
