@@ -1,4 +1,4 @@
-//! `config apply --update-streams` removes no message.
+//! `config apply --update-streams` removes no message, and lets no source repeat one.
 
 use std::fs;
 use std::time::Duration;
@@ -211,4 +211,40 @@ async fn an_interest_stream_keeps_what_its_source_has_not_copied() {
     }
     let config = changed_stream(&context, "COPY", &json!({ "description": "new" })).await;
     let _applied = apply(&context, &config, &[]).expect_code(0);
+}
+
+#[tokio::test]
+async fn a_changed_source_copies_no_message_again() {
+    let context = TestContext::start(1).await;
+    context.create_stream("S", 1, &json!({})).await;
+    let source = json!({ "sources": [{ "name": "S", "filter_subject": "S.a" }] });
+    context.create_stream("COPY", 1, &source).await;
+    fill(&context, "S").await;
+    context.wait_messages("COPY", 3).await;
+    let file = async |source: Value| {
+        changed_stream(&context, "COPY", &json!({ "sources": [source] })).await
+    };
+
+    let transforms = json!([{ "src": "S.a", "dest": "copied.a" }]);
+    for source in [
+        json!({ "name": "S" }),
+        json!({ "name": "S", "subject_transforms": transforms }),
+    ] {
+        let config = file(source).await;
+        let plan = apply(&context, &config, &["--dry-run", "--json"]).expect_code(15);
+        assert_eq!(plan.json()["findings"][0]["name"], "harmed-copies");
+        let error = apply(&context, &config, &[]).expect_code(15).stderr;
+        assert!(error.contains("set opt_start_seq"), "{error}");
+    }
+    let disjoint = file(json!({ "name": "S", "filter_subject": "S.b" })).await;
+    let _accepted = apply(&context, &disjoint, &["--dry-run"]).expect_code(0);
+
+    let advised = file(json!({ "name": "S", "opt_start_seq": MESSAGES + 1 })).await;
+    let _applied = apply(&context, &advised, &[]).expect_code(0);
+    context
+        .publish_acknowledged("S.b", None, "new".into())
+        .await;
+    context.wait_messages("COPY", 4).await;
+    let fourth = context.connection.message_at("COPY", 4).await.unwrap();
+    assert_eq!(fourth.unwrap().payload, "new");
 }

@@ -15,6 +15,7 @@ mod plan;
 mod positions;
 mod read;
 mod removals;
+mod repeats;
 mod save;
 mod saved_positions;
 mod timers;

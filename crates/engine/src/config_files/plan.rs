@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::error::{ConfigFilesError, Result};
 use super::read::{Config, SavedConfigs};
 use super::removals::{Update, find_removals};
+use super::repeats::find_repeats;
 use crate::backup::BackupError;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::model::config::{
@@ -21,7 +22,7 @@ use lifeboat_archive::internal::model::finding::Findings;
 pub struct Plan {
     /// The steps in order: streams, with origins before their mirrors, then consumers.
     pub steps: Vec<Step>,
-    /// The updates that would remove messages, and the saved consumers that can't be created or could skip messages.
+    /// The updates that would remove or repeat messages, and the saved consumers that can't be created or could skip messages.
     pub findings: Findings,
 }
 
@@ -63,7 +64,7 @@ pub enum Action {
 
 impl Plan {
     /// Compares saved configurations with a server. With `update`, the plan updates existing streams and consumers
-    /// that differ. [`Plan::findings`] has the updates that would remove messages, and the caller has to refuse those.
+    /// that differ. [`Plan::findings`] has the updates that would remove or repeat messages, and the caller has to refuse those.
     ///
     /// # Errors
     /// [`ConfigFilesError::Conflict`] with all differences if `update` is not set, and with the streams and
@@ -80,9 +81,11 @@ impl Plan {
         planner.plan_consumers(saved).await?;
         planner.check_fields().await;
         if planner.conflicts.is_empty() {
+            let mut findings = find_removals(connection, &planner.updates).await?;
+            findings.extend(find_repeats(connection, &planner.updates).await?);
             return Ok(Self {
                 steps: planner.steps,
-                findings: find_removals(connection, &planner.updates).await?,
+                findings,
             });
         }
         Err(ConfigFilesError::Conflict(planner.conflicts))
