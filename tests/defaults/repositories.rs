@@ -4,6 +4,7 @@ cases! {
     encrypted:
     failed_replacement_leaves_no_plain_stream,
     interrupted_replacement_leaves_no_plain_stream,
+    plain_restore_does_not_end_a_failed_repair,
     overwritten_bucket_is_encrypted,
     #[ignore = "slow"]
     continued_recovery_reads_what_it_has_encrypted,

@@ -34,6 +34,9 @@ const WINDOW_KEY: &str = "lifeboat-duplicate-window";
 /// The metadata key of a placeholder for the directories in which the stream is saved.
 const SAVED_KEY: &str = "lifeboat-saved-to";
 
+/// The metadata key of a placeholder that says whether the saved stream was to be merged with the backup.
+const MERGE_KEY: &str = "lifeboat-keeps-newer";
+
 /// JetStream's error number for an account whose limits have no tier for this number of replicas.
 pub(super) const NO_TIER: u32 = 10120;
 
@@ -46,6 +49,12 @@ const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Returns the name of the placeholder for a stream.
 pub(crate) fn placeholder_of(stream: &str) -> String {
     format!("{PLACEHOLDER_PREFIX}{stream}")
+}
+
+/// What the placeholder records, so that the repetition of a killed replacement finds the newer messages.
+pub(super) struct SavedStreams<'a> {
+    pub(super) directories: &'a [PathBuf],
+    pub(super) is_for_merge: bool,
 }
 
 pub(super) struct SubjectGuard<'a> {
@@ -61,15 +70,14 @@ pub(super) struct SubjectGuard<'a> {
 }
 
 impl<'a> SubjectGuard<'a> {
-    /// Withdraws the subjects of a stream. Streams without subjects are not changed. The placeholder names the `directories` of the
-    /// saved stream, so that the repetition of a killed replacement finds its newer messages.
+    /// Withdraws the subjects of a stream. Streams without subjects are not changed.
     ///
     /// # Errors
     /// When clients could still publish. The stream then has its subjects.
     pub(super) async fn begin(
         connection: &'a Connection,
         stream: &'a str,
-        directories: &[PathBuf],
+        saved: SavedStreams<'_>,
     ) -> Result<Self> {
         let failed = BackupError::request(format!("reading the configuration of stream {stream}"));
         let info = connection.leader_info(stream).await.map_err(failed)?;
@@ -112,6 +120,7 @@ impl<'a> SubjectGuard<'a> {
             return Err(BackupError::request(doing)(error));
         }
         let name = placeholder_of(stream);
+        let directories: Vec<_> = saved.directories.iter().map(absolute).collect();
         let mut placeholder = json!({
             "name": name,
             "description": format!("rejects messages while lifeboat replaces {stream}"),
@@ -119,7 +128,10 @@ impl<'a> SubjectGuard<'a> {
             "storage": StreamConfig::of(&config).storage().name(),
             "max_bytes": 1,
             "discard": "new",
-            "metadata": { SAVED_KEY: json!(directories.iter().map(absolute).collect::<Vec<_>>()).to_string() },
+            "metadata": {
+                SAVED_KEY: json!(directories).to_string(),
+                MERGE_KEY: saved.is_for_merge.to_string(),
+            },
         });
         guard.has_placeholder = true;
         let mut created = connection.create_stream(&name, &placeholder).await;
@@ -285,6 +297,11 @@ pub(super) fn saved_directories(placeholder: &Value) -> Vec<PathBuf> {
     let text = placeholder["metadata"][SAVED_KEY].as_str();
     text.and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default()
+}
+
+/// Whether the replacement of a placeholder was to keep the messages of the replaced stream.
+pub(super) fn is_for_merge(placeholder: &Value) -> bool {
+    placeholder["metadata"][MERGE_KEY] == "true"
 }
 
 /// Returns the subjects that were withdrawn from a stream, or that a restored stream gets later.

@@ -88,6 +88,34 @@ async def interrupted_replacement_leaves_no_plain_stream(path: Path) -> None:
         assert await shop.read("ORDERS") == payloads
 
 
+async def plain_restore_does_not_end_a_failed_repair(path: Path) -> None:
+    async with Servers(path, accounts=("shop",)) as servers:
+        await servers.start()
+        shop, proxy = await servers.login("shop"), Proxy(servers)
+        await shop.create("ORDERS")
+        payloads = await shop.publish("ORDERS", 5)
+        await add_point(servers)
+        payloads += await shop.publish("ORDERS", 2)
+        await proxy.start("shop")
+
+        async def kill_at_restore(request: Request) -> Json | None:
+            if error := await saboteur(request):
+                process.kill()
+            return error
+
+        saboteur, proxy.rule = Saboteur(rejections=1000), kill_at_restore
+        restore = f"restore stream ORDERS {SOURCE}"
+        repair = f"{restore} --if-exists replace --keep-newer"
+        process = await servers.spawn(f"lifeboat {repair} --context proxy")
+        await process.communicate()
+        (saved,) = path.glob("lifeboat-replaced-*")
+
+        plain = f"{restore} --if-exists skip --context shop"
+        await servers.expect(15, plain, "takes-live-messages", saved.name)
+        await servers.expect(0, f"{repair} --context shop")
+        assert await shop.read("ORDERS") == payloads
+
+
 async def overwritten_bucket_is_encrypted(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

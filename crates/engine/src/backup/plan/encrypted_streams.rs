@@ -32,7 +32,7 @@ impl RestorePlan {
         for directory in &self.newer.saved_streams {
             if let Some(file) = find_encrypted(directory) {
                 let text = format!(
-                    "a failed replacement has saved its newer messages in an encrypted file; first run `{}`",
+                    "a failed replacement has saved its newer messages in an encrypted file; first run `{}`, and delete that directory after the repair",
                     decryption_command(&file, directory)
                 );
                 self.findings.add(topics::NOT_RESTORABLE, text);

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value};
 
+use super::encrypted_streams::find_encrypted;
 use super::existing_content::{ExistingContent, SavedContent};
 use super::message_size::check_message_size;
 use super::removal::MergedStreams;
@@ -96,8 +97,9 @@ impl RestorePlan {
     /// After a killed replacement, only a directory can have the newer messages.
     fn check_saved_streams(&mut self) {
         let directories = &self.newer.saved_streams;
+        let is_here = |path: &PathBuf| path.is_dir() || find_encrypted(path).is_some();
         if let Some(first) = directories.first()
-            && !directories.iter().any(|path| path.is_dir())
+            && !directories.iter().any(is_here)
         {
             self.findings.add(topics::NOT_RESTORABLE, format!(
                 "a killed replacement has saved its newer messages to {}, which this machine lacks; copy that directory here, or leave out --keep-newer",

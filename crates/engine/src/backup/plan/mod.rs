@@ -7,6 +7,7 @@ pub(super) mod encrypted_streams;
 mod existing_content;
 mod expired_messages;
 
+mod interrupted_replacement;
 pub(super) mod kept_stream;
 pub(super) mod kept_upstreams;
 pub(super) mod lost_streams;

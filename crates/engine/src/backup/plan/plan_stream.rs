@@ -155,6 +155,7 @@ pub(super) async fn finish_stream_plan(
     plan.choose_archive(backup, overrides).await?;
     plan.plan_consumer_limit(&target.totals);
     plan.check_name(target, backup, options.if_exists).await?;
+    plan.check_interrupted_replacement(target, backup, options.if_exists);
     if plan.action == Action::Skip {
         plan.findings.retain(|finding| !finding.kind().is_refusal());
         if let Some(existing) = target.stream(&plan.stream) {

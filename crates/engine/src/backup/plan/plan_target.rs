@@ -70,12 +70,6 @@ impl RestorePlan {
             self.check_reserved_name(target, if_exists);
         }
         self.has_placeholder = target.stream(&placeholder_of(&self.stream)).is_some();
-        if self.has_placeholder && target.stream(&self.stream).is_none() {
-            self.findings.add(topics::INTERRUPTED_RESTORE, String::from(
-                "a replacement of it was interrupted; the stream that was deleted then is saved in a directory \
-                 named *-replaced-*",
-            ));
-        }
         let Some(info) = target.stream(&self.stream) else {
             return Ok(());
         };

@@ -22,7 +22,7 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::has_marker;
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::stream_backup::StreamBackup;
-use crate::backup::subject_guard::{SubjectGuard, withdrawn_subjects};
+use crate::backup::subject_guard::{SavedStreams, SubjectGuard, withdrawn_subjects};
 use crate::copies::UpstreamName;
 use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::internal::offline::REPLACED_INFIX;
@@ -76,7 +76,11 @@ impl RestoreJob<'_> {
         };
         let mut directories = self.plan.newer.saved_streams.clone();
         directories.push(directory.clone());
-        let guard = SubjectGuard::begin(self.connection, stream, &directories).await?;
+        let saved = SavedStreams {
+            directories: &directories,
+            is_for_merge: self.plan.newer.keeps_stream,
+        };
+        let guard = SubjectGuard::begin(self.connection, stream, saved).await?;
         let preparing = async {
             let merged = self.save_old(&guard, &directory, chunk_probe).await?;
             let source = match &merged {

@@ -11,13 +11,13 @@ topics! {
     NO_ROOM: Obstacle = "no-room";
     /// The backup belongs to an account with another name or key.
     OTHER_ACCOUNT: Harm = "other-account";
-    /// A mirror or source that stays would skip or repeat messages of the restored stream.
+    /// A mirror or source would skip or repeat messages after a restore or `config apply`.
     HARMED_COPIES: Harm = "harmed-copies";
     /// A mirror or source with messages would be replaced by a backup that does not fit its upstream.
     UNFITTING_COPY: Harm = "unfitting-copy";
     /// A renamed stream would take jobs out of a live queue.
     TAKES_LIVE_JOBS: Harm = "takes-live-jobs";
-    /// A repair would remove messages from the running stream, or let one of its consumers skip some.
+    /// A repair would remove messages from the running stream, or let one of its consumers skip some. Or a restore would drop what an interrupted repair has saved.
     TAKES_LIVE_MESSAGES: Harm = "takes-live-messages";
     /// The upstream of a replaced mirror or source does not respond, and can be a queue that has removed the copied messages.
     SILENT_UPSTREAM: Harm = "silent-upstream";
