@@ -14,6 +14,9 @@ use lifeboat_engine::internal::jetstream::{Connection, Delivery, RequestError};
 /// JetStream's error codes for a consumer that is not allowed beside the existing ones: too many consumers, or
 /// overlapping filters on a work queue (`errors.json`).
 const CONSUMER_NOT_ALLOWED: [u32; 3] = [10026, 10099, 10100];
+/// A busy server can deliver to a pull request that has already timed out. By default, it repeats that delivery only after
+/// 30 seconds, when the check has ended.
+const REDELIVERY_NS: u64 = 5_000_000_000;
 
 impl From<ProbeError> for Check {
     fn from(error: ProbeError) -> Self {
@@ -108,6 +111,7 @@ async fn create_consumer(
     let mut consumer = json!({
         "durable_name": NAME,
         "ack_policy": "explicit",
+        "ack_wait": REDELIVERY_NS,
         // Consumers of a work queue must start at its first message.
         "deliver_policy": if StreamConfig::of(config).is_work_queue() { "all" } else { "new" },
     });
