@@ -254,6 +254,8 @@ pub(super) fn exit_of_backup(error: &BackupError) -> Exit {
         BackupError::TargetExists { .. }
         | BackupError::StreamExists { .. }
         | BackupError::ConcurrentRestore { .. }
+        | BackupError::UnfinishedRestore { .. }
+        | BackupError::EarlyConsumer { .. }
         | BackupError::UnfinishedBackup { .. }
         | BackupError::DirectoryInUse { .. }
         | BackupError::AccountNotRestorable { .. }

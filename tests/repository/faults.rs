@@ -247,6 +247,7 @@ async fn no_backup_has_a_stream_that_is_being_restored() {
             .contains("was interrupted"),
         "{point}"
     );
+    let _refused = context.run("backup account --include T", 15);
 }
 
 #[tokio::test]

@@ -26,6 +26,17 @@ pub enum BackupError {
     /// Another client is restoring the same stream. Concurrent restores damage each other.
     #[error("another client is restoring stream {0}; wait until it has finished")]
     ConcurrentRestore(String),
+    /// The stream to save has the marker of a restore that has ended without removing it.
+    #[error("{0}")]
+    UnfinishedRestore(String),
+    /// A client's new consumer would take the place of a restored one.
+    #[error("a client has created consumer {consumer} during the upload of stream {stream}")]
+    EarlyConsumer {
+        /// The stream.
+        stream: String,
+        /// The consumer.
+        consumer: String,
+    },
     /// The plan for an account has obstacles. Nothing was changed.
     #[error("the account cannot be restored: {0}")]
     AccountNotRestorable(String),

@@ -71,7 +71,7 @@ impl Continuous<'_> {
             let is_misdirected = status.borrow().round.is_none()
                 && matches!(round, Err(RepositoryError::OtherAccount { .. }));
             let may_be_server = matches!(&round, Err(RepositoryError::Backup(error))
-                if !matches!(error, BackupError::Io { .. } | BackupError::InvalidInput(_)));
+                if !matches!(error, BackupError::Io { .. } | BackupError::InvalidInput(_) | BackupError::UnfinishedRestore(_)));
             match round.map_err(Failure::from) {
                 Ok(round) => {
                     self.report_round(&round, &mut noted);

@@ -1,5 +1,6 @@
 """A restored stream is the same stream, whichever of its replicas leads."""
 
+import json
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start, update
@@ -110,3 +111,40 @@ async def replica_with_another_creation_time_is_named_on_three_nodes(
         servers.start_node(node)
         shop = await servers.login("shop")
         assert len(await creation_times(shop, "ORDERS", servers.nodes)) == 1
+
+
+async def early_consumer_of_a_client_resets_no_position_on_three_nodes(
+    path: Path,
+) -> None:
+    async def create_during_first_upload(request: Request) -> None:
+        if request.subject.endswith("STREAM.CREATE.ORDERS") and not declarations:
+            declarations.append(request)
+            body = json.dumps(consumer).encode()
+            subject = "$JS.API.CONSUMER.CREATE.ORDERS.billing"
+            await shop.client.publish(subject, body, reply="_INBOX.unread")
+            await until(expect_assignment)
+
+    async def expect_assignment() -> None:
+        assert (await shop.api("CONSUMER.NAMES.ORDERS"))["consumers"] == ["billing"]
+
+    declarations: list[Request] = []
+    config = {"durable_name": "billing", "ack_policy": "explicit"}
+    consumer = {"stream_name": "ORDERS", "config": config}
+    async with shop_servers(path, NEWEST, nodes=3) as servers:
+        shop, proxy = await start(servers), Proxy(servers)
+        await proxy.start("shop")
+        proxy.rule = create_during_first_upload
+        await shop.create("ORDERS", num_replicas=3)
+        await shop.api("CONSUMER.CREATE.ORDERS.billing", consumer)
+        payloads = await shop.publish("ORDERS", 5)
+        worker = await shop.client.jetstream().pull_subscribe_bind("billing", "ORDERS")
+        for _ in range(3):
+            [delivery] = await worker.fetch(1, timeout=10)
+            await delivery.ack_sync(timeout=10)
+        await servers.expect(0, "backup stream ORDERS b --context shop")
+        await shop.api("STREAM.DELETE.ORDERS")
+
+        restore = "restore stream b --context proxy"
+        await servers.expect(0, restore, "has created consumer billing")
+        [delivery] = await worker.fetch(1, timeout=10)
+        assert delivery.data.decode() == payloads[3]

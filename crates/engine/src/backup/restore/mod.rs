@@ -1,6 +1,7 @@
 //! Executes the plans of restores, and undoes those that fail.
 
 mod creation_time;
+mod early_consumers;
 mod pace;
 mod proof;
 pub(super) mod replace;

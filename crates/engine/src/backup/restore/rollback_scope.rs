@@ -80,9 +80,9 @@ pub(super) fn rollback_scope(error: &BackupError, stage: Stage) -> RollbackScope
             Stage::Accepted => RollbackScope::StreamOrName,
         },
         // The restored stream is wrong.
-        BackupError::ContentMismatch { .. } | BackupError::ConsumerMissing { .. } => {
-            RollbackScope::StreamOrName
-        }
+        BackupError::ContentMismatch { .. }
+        | BackupError::ConsumerMissing { .. }
+        | BackupError::EarlyConsumer { .. } => RollbackScope::StreamOrName,
         // The restore was stopped or could not read the backup, so the stream may be incomplete.
         BackupError::Interrupted | BackupError::Archive(_) | BackupError::Io { .. } => {
             RollbackScope::StreamOrName
@@ -93,6 +93,7 @@ pub(super) fn rollback_scope(error: &BackupError, stage: Stage) -> RollbackScope
         // ever ends a transfer, the stream is incomplete.
         BackupError::TargetExists { .. }
         | BackupError::ConcurrentRestore { .. }
+        | BackupError::UnfinishedRestore { .. }
         | BackupError::AccountNotRestorable { .. }
         | BackupError::NotRestorable { .. }
         | BackupError::ReplaceFailed { .. }

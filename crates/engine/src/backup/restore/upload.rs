@@ -32,8 +32,15 @@ use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo}
 
 /// Number of requests, if there is no response or the server creates an empty stream instead.
 const MAX_ATTEMPTS: u32 = 5;
-/// Number of uploads, if the server aborts them.
+/// Number of uploads, if the server aborts them or a client creates a consumer meanwhile.
 const MAX_UPLOADS: u32 = 3;
+
+/// One of the uploads of a stream.
+struct Upload<'a> {
+    marker: &'a RestoreMarker,
+    config: &'a Value,
+    is_last: bool,
+}
 
 impl RestoreJob<'_> {
     /// Restores the stream to a free name and compares it with the backup. With a guard, the stream gets its
@@ -90,7 +97,12 @@ impl RestoreJob<'_> {
         let config = json!(staged_config(self.plan, &marker, guard));
         let mut attempt = 1;
         loop {
-            let failure = match self.upload_once(source, guard, &marker, &config).await {
+            let upload = Upload {
+                marker: &marker,
+                config: &config,
+                is_last: attempt == MAX_UPLOADS,
+            };
+            let failure = match self.upload_once(source, guard, &upload).await {
                 Ok(comparison) => return Ok(comparison),
                 Err(failure) => failure,
             };
@@ -100,9 +112,9 @@ impl RestoreJob<'_> {
                 BackupError::Request {
                     source: RequestError::RestoreAborted { .. },
                     ..
-                }
+                } | BackupError::EarlyConsumer { .. }
             );
-            if !is_aborted || attempt == MAX_UPLOADS {
+            if !is_aborted || upload.is_last {
                 return Err(failure);
             }
             attempt += 1;
@@ -117,9 +129,9 @@ impl RestoreJob<'_> {
         &self,
         source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
-        marker: &RestoreMarker,
-        config: &Value,
+        upload: &Upload<'_>,
     ) -> Result<Comparison> {
+        let Upload { marker, config, .. } = *upload;
         if !self.may_overlap() {
             self.take_turn().await?;
         }
@@ -129,6 +141,10 @@ impl RestoreJob<'_> {
         let restoring = async {
             self.send(source, &mut transfer).await?;
             let disagreement = self.align_replicas(&mut transfer, config).await?;
+            // A stream with a reset consumer is better than none, so the last upload ends in any case.
+            if self.plan.shares_creation_time() && !upload.is_last {
+                self.check_early_consumers().await?;
+            }
             let restored = self.load(&mut transfer).await?;
             drop(link);
             self.check_state(&restored)?;

@@ -368,7 +368,7 @@ async fn fetch_state(
     }
     prepare_consumers(&mut before, earlier, has_consumers);
     if has_marker(&before.info.config) {
-        return Err(BackupError::InvalidInput(format!(
+        return Err(BackupError::UnfinishedRestore(format!(
             "stream {stream} is not saved: {UNFINISHED}, or check the stream and remove `{KEY}` from its metadata"
         )));
     }
