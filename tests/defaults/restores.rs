@@ -36,6 +36,7 @@ cases! {
     #[ignore = "slow"]
     replicas_agree_on_their_creation_on_three_nodes,
     source_copies_nothing_twice_on_three_nodes,
+    #[ignore = "slow"]
     early_consumer_of_a_client_resets_no_position_on_three_nodes,
     #[ignore = "slow"]
     replica_with_another_creation_time_is_named_on_three_nodes,

@@ -113,38 +113,52 @@ async def replica_with_another_creation_time_is_named_on_three_nodes(
         assert len(await creation_times(shop, "ORDERS", servers.nodes)) == 1
 
 
+class EarlyClient:
+    """Creates the consumer `billing` during the next uploads of ORDERS."""
+
+    def __init__(self, shop: Plain) -> None:
+        self.shop = shop
+        self.uploads = 0
+        config = {"durable_name": "billing", "ack_policy": "explicit"}
+        self.consumer: Json = {"stream_name": "ORDERS", "config": config}
+
+    async def __call__(self, request: Request) -> None:
+        if request.subject.endswith("STREAM.CREATE.ORDERS") and self.uploads:
+            self.uploads -= 1
+            subject = "$JS.API.CONSUMER.CREATE.ORDERS.billing"
+            body = json.dumps(self.consumer).encode()
+            await self.shop.client.publish(subject, body, reply="_INBOX.unread")
+            await until(self.expect_assignment)
+
+    async def expect_assignment(self) -> None:
+        listing = await self.shop.api("CONSUMER.NAMES.ORDERS")
+        assert listing["consumers"] == ["billing"]
+
+
 async def early_consumer_of_a_client_resets_no_position_on_three_nodes(
     path: Path,
 ) -> None:
-    async def create_during_first_upload(request: Request) -> None:
-        if request.subject.endswith("STREAM.CREATE.ORDERS") and not declarations:
-            declarations.append(request)
-            body = json.dumps(consumer).encode()
-            subject = "$JS.API.CONSUMER.CREATE.ORDERS.billing"
-            await shop.client.publish(subject, body, reply="_INBOX.unread")
-            await until(expect_assignment)
-
-    async def expect_assignment() -> None:
-        assert (await shop.api("CONSUMER.NAMES.ORDERS"))["consumers"] == ["billing"]
-
-    declarations: list[Request] = []
-    config = {"durable_name": "billing", "ack_policy": "explicit"}
-    consumer = {"stream_name": "ORDERS", "config": config}
     async with shop_servers(path, NEWEST, nodes=3) as servers:
         shop, proxy = await start(servers), Proxy(servers)
         await proxy.start("shop")
-        proxy.rule = create_during_first_upload
+        proxy.rule = client = EarlyClient(shop)
         await shop.create("ORDERS", num_replicas=3)
-        await shop.api("CONSUMER.CREATE.ORDERS.billing", consumer)
+        await shop.api("CONSUMER.CREATE.ORDERS.billing", client.consumer)
         payloads = await shop.publish("ORDERS", 5)
         worker = await shop.client.jetstream().pull_subscribe_bind("billing", "ORDERS")
         for _ in range(3):
             [delivery] = await worker.fetch(1, timeout=10)
             await delivery.ack_sync(timeout=10)
         await servers.expect(0, "backup stream ORDERS b --context shop")
-        await shop.api("STREAM.DELETE.ORDERS")
-
         restore = "restore stream b --context proxy"
+
+        await shop.api("STREAM.DELETE.ORDERS")
+        client.uploads = 1
         await servers.expect(0, restore, "has created consumer billing")
         [delivery] = await worker.fetch(1, timeout=10)
         assert delivery.data.decode() == payloads[3]
+
+        await shop.api("STREAM.DELETE.ORDERS")
+        client.uploads = 3
+        await servers.expect(12, restore, "changed-consumer")
+        assert await shop.read("ORDERS") == payloads

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 
 /// The server aborts an upload after five seconds without a chunk, and the creation time can have taken four.
@@ -17,22 +16,25 @@ const MAX_DELAY: Duration = Duration::from_millis(500);
 
 impl RestoreJob<'_> {
     /// Call it just before the end of the upload. Without a response, only the comparison finds such a consumer.
-    pub(super) async fn check_early_consumers(&self) -> Result<()> {
+    pub(super) async fn find_early_consumers(&self) -> Vec<String> {
         let plan = self.plan;
-        if plan.durable_consumers().next().is_none() || plan.waivers.consumer_info.is_some() {
-            return Ok(());
+        // Other uploads end without a pause in which to ask.
+        let is_needless = !plan.shares_creation_time() || plan.durable_consumers().next().is_none();
+        if is_needless || plan.waivers.consumer_info.is_some() {
+            return Vec::new();
         }
         let listing = timeout(MAX_DELAY, self.connection.consumer_names(&plan.stream));
-        let Ok(Ok(assigned)) = listing.await else {
-            return Ok(());
+        let Ok(Ok(mut assigned)) = listing.await else {
+            return Vec::new();
         };
-        let mut restored = plan.durable_consumers();
-        match restored.find(|consumer| assigned.contains(&consumer.name)) {
-            Some(consumer) => Err(BackupError::EarlyConsumer {
-                stream: plan.stream.clone(),
-                consumer: consumer.name.clone(),
-            }),
-            None => Ok(()),
-        }
+        assigned.retain(|name| plan.durable_consumers().any(|saved| saved.name == *name));
+        assigned
     }
+}
+
+/// The server that has loaded the archive keeps the saved position, so the comparison sees nothing if that server leads.
+pub(super) fn describe_early_consumer(name: &str) -> String {
+    format!(
+        "a client has created consumer {name} during the upload, so its replicas lack the saved position"
+    )
 }

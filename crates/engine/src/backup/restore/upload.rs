@@ -13,6 +13,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
+use super::early_consumers::describe_early_consumer;
 use super::rollback::PartialRestore;
 use super::rollback_scope::{RollbackScope, Stage, rollback_scope};
 use super::staged_config::staged_config;
@@ -141,9 +142,15 @@ impl RestoreJob<'_> {
         let restoring = async {
             self.send(source, &mut transfer).await?;
             let disagreement = self.align_replicas(&mut transfer, config).await?;
+            let early_consumers = self.find_early_consumers().await;
             // A stream with a reset consumer is better than none, so the last upload ends in any case.
-            if self.plan.shares_creation_time() && !upload.is_last {
-                self.check_early_consumers().await?;
+            if let Some(consumer) = early_consumers.first()
+                && !upload.is_last
+            {
+                return Err(BackupError::EarlyConsumer {
+                    stream: self.plan.stream.clone(),
+                    consumer: consumer.clone(),
+                });
             }
             let restored = self.load(&mut transfer).await?;
             drop(link);
@@ -153,7 +160,11 @@ impl RestoreJob<'_> {
                 Some(cause) => Some(cause.describe(self.find_leader().await.as_deref())),
                 None => None,
             };
-            let comparison = self.verify(guard).await?;
+            let mut comparison = self.verify(guard).await?;
+            let reset = early_consumers
+                .iter()
+                .map(|name| describe_early_consumer(name));
+            comparison.misplaced_consumers.extend(reset);
             if let Some(disagreement) = disagreement {
                 self.disagreement.get_or_init(|| disagreement);
             }
