@@ -47,3 +47,9 @@ cases! {
     #[ignore = "slow"]
     purge_that_work_has_hidden_is_a_loss_on_an_older_server,
 }
+
+cases! {
+    busy_replicas:
+    #[ignore = "slow"]
+    replica_without_the_backlog_is_reported_on_three_nodes,
+}

@@ -25,6 +25,8 @@ pub struct ReplicaComparison {
     followers: BTreeMap<String, Agreement>,
     /// The leader and its counts in the previous comparison.
     leader: Option<(String, ReplicaState)>,
+    /// The counts of all replicas in the previous comparison.
+    earlier_states: BTreeMap<String, ReplicaState>,
     /// The followers whose first message has the sequence of the leader's, and another time.
     forks: BTreeSet<String>,
 }
@@ -48,12 +50,19 @@ impl ReplicaComparison {
                 continue;
             };
             let previous = self.followers.get(name);
+            let starts_elsewhere = |leader_before| {
+                self.earlier_states.get(name).is_some_and(|earlier| {
+                    have_other_starts([leader_before, leader_state], [*earlier, *state])
+                })
+            };
             let result = match (previous, &before) {
                 (Some(Agreement::Equal), _) => Agreement::Equal,
                 _ if is_same(*state, leader_state) => Agreement::Equal,
                 // The follower has passed the previous position of the leader, which has moved on since.
                 (_, Some((_, before)))
-                    if !is_same(*before, leader_state) && state.last_seq >= before.last_seq =>
+                    if !is_same(*before, leader_state)
+                        && state.last_seq >= before.last_seq
+                        && !starts_elsewhere(*before) =>
                 {
                     Agreement::Busy
                 }
@@ -62,6 +71,7 @@ impl ReplicaComparison {
             self.followers.insert(name.clone(), result);
         }
         self.leader = Some((leader.to_owned(), leader_state));
+        self.earlier_states.clone_from(states);
     }
 
     /// Marks the followers that have another history, whatever their counts are.
@@ -81,6 +91,22 @@ impl ReplicaComparison {
         let followers = self.followers.iter();
         followers.filter_map(move |(name, result)| (*result == agreement).then_some(name.as_str()))
     }
+}
+
+/// Whether one replica still has a message that the other lacked in the earlier of two comparisons.
+///
+/// Replicas remove a message at nearly the same time, however busy they are. Suppose that the first sequence moves from 46 to 56
+/// on the leader, and stays at 315 on a follower. The follower then lacks the backlog, as an interest stream can on a new disk.
+pub(super) fn have_other_starts(leader: [ReplicaState; 2], follower: [ReplicaState; 2]) -> bool {
+    let keeps_more = |fuller: [ReplicaState; 2], shorter: [ReplicaState; 2]| {
+        let is_following = fuller[1].last_seq >= shorter[0].last_seq;
+        let shorter_start = shorter[0].first_seq.min(shorter[1].first_seq);
+        is_following
+            && fuller
+                .iter()
+                .all(|state| state.messages > 0 && state.first_seq < shorter_start)
+    };
+    keeps_more(leader, follower) || keeps_more(follower, leader)
 }
 
 /// Whether two replicas begin with different messages at the same sequence.
@@ -167,6 +193,25 @@ mod tests {
     fn replica_that_follows_a_busy_leader_is_busy() {
         let counts = [(state(9, 9), state(8, 8)), (state(20, 20), state(18, 18))];
         assert_eq!(compare(&counts), Agreement::Busy);
+    }
+
+    #[test]
+    fn busy_replica_without_the_backlog_is_unequal() {
+        let queue = |first_seq, last_seq| ReplicaState {
+            first_seq,
+            num_deleted: 0,
+            ..state(last_seq + 1 - first_seq, last_seq)
+        };
+        let whole = [queue(46, 322), queue(56, 338)];
+        let late = [queue(44, 321), queue(53, 336)];
+        let short = [queue(315, 322), queue(315, 338)];
+        let of = |leader: [_; 2], follower: [_; 2]| {
+            compare(&[(leader[0], follower[0]), (leader[1], follower[1])])
+        };
+        assert_eq!(of(whole, late), Agreement::Busy);
+        assert_eq!(of(late, whole), Agreement::Busy);
+        assert_eq!(of(whole, short), Agreement::Unequal);
+        assert_eq!(of(short, whole), Agreement::Unequal);
     }
 
     #[test]

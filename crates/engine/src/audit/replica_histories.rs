@@ -1,7 +1,9 @@
 //! Compares the replicas of a stream in two surveys. What a leader says about its followers is often wrong, so only their own
 //! counts are used.
 
-use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
+use super::replica_counts::{
+    Agreement, ReplicaComparison, align_expiry, have_other_starts, is_fork,
+};
 use crate::continuity::rules_of;
 use crate::survey::{Replica, SeenStream};
 
@@ -56,6 +58,12 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
         return Some(Difference::Ahead);
     }
     if leader[0].is_leader && is_fork(own[0], leader[0]) && is_fork(own[1], leader[1]) {
+        return Some(Difference::Diverged);
+    }
+    let [leader_states, own_states] = [leader, own].map(|both| both.map(|replica| replica.state));
+    // A follower that is catching up can still have old messages, or skip those that are about to leave.
+    let is_following = mine.last_seq >= leader[0].state.last_seq;
+    if leader[0].is_leader && is_following && have_other_starts(leader_states, own_states) {
         return Some(Difference::Diverged);
     }
     // The counts of a busy stream never agree, but those of its removed messages do while nothing removes any.
