@@ -2,3 +2,4 @@
 
 mod backups;
 mod drill_data;
+mod systems;

@@ -114,3 +114,37 @@ async fn image_checks_and_uses_a_server_configuration() {
         "{error}"
     );
 }
+
+#[cfg(target_os = "linux")]
+mod needs_root {
+    use std::process::Command;
+
+    use crate::support::{Called, Lifeboat};
+
+    /// Without the bridge among this machine's interfaces, the engine looks like a rootless one.
+    const SCRIPT: &str = r#"
+        mount -t tmpfs none /sys/class/net
+        "$0" lab up --nodes 1 --runtime container >&2
+        trap '"$0" lab down --discard >&2' EXIT
+        docker ps --filter label=lifeboat.owner --format '{{.Ports}}'
+    "#;
+
+    #[test]
+    fn a_rootless_engine_publishes_ports_on_loopback() {
+        let mut shell = Command::new("unshare");
+        shell.args([
+            "--mount",
+            "sh",
+            "-ec",
+            SCRIPT,
+            env!("CARGO_BIN_EXE_lifeboat"),
+        ]);
+        let lifeboat = Lifeboat::new();
+        let output = lifeboat.settle(&mut shell).output().unwrap();
+        let ports = Called::from(output).expect_code(0).stdout;
+        assert!(
+            ports.contains("127.0.0.1:") && !ports.contains("0.0.0.0:"),
+            "{ports}"
+        );
+    }
+}

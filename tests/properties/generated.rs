@@ -75,3 +75,9 @@ fn full_accounts_that_need_smaller_forms_return_on_2_12() {
     let cases = "generated.full_accounts --seed 3 --only 57 143 --rejections 1";
     run_python_with(cases, &[("LIFEBOAT_SERVER_VERSION", "2.12.8")]);
 }
+
+#[test]
+#[ignore = "slow"]
+fn ordinary_week_on_three_nodes_raises_no_alarm() {
+    run_python("months.run --seed 4 --cases 1 --days 7");
+}

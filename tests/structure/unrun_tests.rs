@@ -75,33 +75,6 @@ fn every_need_of_a_module_is_known() {
     }
 }
 
-/// A case is a coroutine whose only parameter is `path`.
-#[test]
-fn every_python_case_is_listed() {
-    let mut lists: Vec<_> = files("tests/defaults/*.rs").collect();
-    lists.push(root().join("tests/systems.rs"));
-    let mut count = 0;
-    for path in files("tests/python/lifeboat_tests/systems/*.py") {
-        let text = fs::read_to_string(&path).unwrap();
-        for function in text.split("\nasync def ").skip(1) {
-            let (name, rest) = function.split_once('(').unwrap();
-            let (parameters, rest) = rest.split_once(')').unwrap();
-            let is_case = parameters.trim().trim_end_matches(',') == "path: Path"
-                && rest.starts_with(" -> None");
-            if is_case {
-                count += 1;
-                let is_listed = lists.iter().any(|list| has_line(list, &format!("{name},")));
-                assert!(
-                    is_listed,
-                    "add {name} to the cases of `{}` in tests/systems.rs or tests/defaults/",
-                    stem(&path)
-                );
-            }
-        }
-    }
-    assert!(count > 100, "only {count} cases were found");
-}
-
 #[test]
 fn every_recording_has_a_row() {
     for path in files("tests/fixtures/verdicts/*/*") {

@@ -319,3 +319,40 @@ fn documented_scenario_is_valid() {
     lifeboat.scenario("values-prod.yaml", "");
     let _valid = lifeboat.call(&["drill", "check", &name]).expect_code(0);
 }
+
+#[rstest]
+#[case::password(
+    "stringData: {shop: hush}",
+    "container: {env: {PASSWORD: {valueFrom: {secretKeyRef: {name: logins, key: shop}}}}}"
+)]
+#[case::unused("data: {shop: aHVzaA==}", "")]
+#[case::pull_secret(
+    "stringData: {.dockerconfigjson: hush}",
+    "podTemplate: {merge: {spec: {imagePullSecrets: [{name: logins}]}}}"
+)]
+fn overrides_have_stand_ins_for_the_data_of_secrets(#[case] data: &str, #[case] usage: &str) {
+    let lifeboat = Lifeboat::new();
+    let values = format!(
+        "{usage}
+extraResources:
+  - {{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: refused}}}}
+  - {{apiVersion: v1, kind: Secret, metadata: {{name: logins}}, {data}}}
+  - {{apiVersion: v1, kind: Secret, metadata: {{name: own, labels: {{lifeboat-stand-in: 'true'}}}}, stringData: {{key: harmless}}}}"
+    );
+    let values = lifeboat.scenario("values.yaml", &values);
+    let chart = root().join("tests/fixtures/patchable-chart");
+    let mut init = lifeboat.command(&["drill", "init", "--values", &values, "--helm-chart"]);
+    let _written = Called::from(init.arg(chart).output().unwrap()).expect_code(0);
+
+    for name in ["drills/values-drill.yaml", "drills/values-drill-next.yaml"] {
+        let file = fs::read_to_string(lifeboat.home.path().join(name)).unwrap();
+        assert!(!file.contains("hush") && !file.contains("aHVzaA"), "{file}");
+        assert!(
+            file.contains(r#""name":"logins""#) && file.contains("harmless"),
+            "{file}"
+        );
+    }
+    let _valid = lifeboat
+        .call(&["drill", "check", "drills/upgrade.toml"])
+        .expect_code(0);
+}

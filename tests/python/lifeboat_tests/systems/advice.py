@@ -10,6 +10,7 @@ from pathlib import Path
 
 from lifeboat_tests.systems.fixtures import busy, fill, follow_triage, log_in, read_all
 from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers, upstream
 
@@ -37,6 +38,7 @@ async def wait_triage(servers: Servers, options: str, code: int) -> Json:
     return await until(probe)
 
 
+@slow
 async def lost_resolver_needs_no_deletion(path: Path) -> None:
     async with Servers(path, nodes=3, has_operator=True) as servers:
         before = await fill(servers, has_copies=False)
@@ -99,6 +101,7 @@ async def silent_node_is_removed_only_when_declared_lost(path: Path) -> None:
         assert audit.json["meta_group"]["survives"] == 0
 
 
+@slow
 async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> None:
     async with Servers(path) as servers:
         await servers.start()
@@ -128,6 +131,7 @@ async def backup_from_before_a_loss_is_restored_with_its_mirror(path: Path) -> N
         assert not any(step["destructive"] for step in again.json["steps"]), again
 
 
+@slow
 async def full_storage_and_emptied_streams_are_not_called_healthy(path: Path) -> None:
     async with Servers(path) as servers:
         servers.jetstream = {"max_file_store": 1_000_000}
@@ -149,6 +153,7 @@ async def full_storage_and_emptied_streams_are_not_called_healthy(path: Path) ->
         (await servers.run(TRIAGE)).expect(11, "--backups")
 
 
+@slow
 async def stream_that_does_not_start_is_missed_and_salvaged(path: Path) -> None:
     async with Servers(path) as servers:
         before = await fill(servers, has_copies=False)
@@ -164,6 +169,7 @@ async def stream_that_does_not_start_is_missed_and_salvaged(path: Path) -> None:
         assert await read_all(servers) == before
 
 
+@slow
 async def losses_are_told_from_the_work_of_limits(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -207,6 +213,7 @@ async def losses_are_told_from_the_work_of_limits(path: Path) -> None:
         assert again["shop/NEW"] == "needs-restore"
 
 
+@slow
 async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
     async with Servers(path, has_operator=True) as servers:
         await fill(servers, has_copies=False)
@@ -231,6 +238,7 @@ async def unusable_jwts_are_not_taken_for_lost_data(path: Path) -> None:
         (await servers.run(dismissed)).expect(0, "account shop is accepted as deleted")
 
 
+@slow
 async def streams_of_the_global_account_move_to_a_named_one(path: Path) -> None:
     async with Servers(path, nodes=3, accounts=("shop",)) as servers:
         user = {"user": "shop", "password": "secret-shop"}
@@ -260,6 +268,7 @@ async def streams_of_the_global_account_move_to_a_named_one(path: Path) -> None:
         await until(lambda: servers.expect(0, f"triage --sys-context sys {GAPS}"))
 
 
+@slow
 async def single_server_gets_its_jwts_back(path: Path) -> None:
     async with Servers(path, has_operator=True, accounts=("a", "b")) as servers:
         before = await fill(servers, has_copies=False)
@@ -270,6 +279,7 @@ async def single_server_gets_its_jwts_back(path: Path) -> None:
         assert await read_all(servers) == before
 
 
+@slow
 async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
     async def elect() -> None:
         cluster = (await shop.api("STREAM.INFO.ORDERS"))["cluster"]
@@ -301,6 +311,7 @@ async def backup_of_a_damaged_leader_is_incomplete(path: Path) -> None:
         assert cases_of(triage.json) == {"shop/ORDERS": "needs-salvage"}, triage
 
 
+@slow
 async def newer_messages_of_a_replaced_stream_are_kept(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         before = await fill(servers, has_copies=False)
@@ -313,6 +324,7 @@ async def newer_messages_of_a_replaced_stream_are_kept(path: Path) -> None:
         (await servers.run(f"{TRIAGE} --backups b --context shop")).expect(0)
 
 
+@slow
 async def replica_ahead_of_an_empty_majority_is_salvaged(path: Path) -> None:
     async with Servers(path, nodes=3, accounts=("shop",)) as servers:
         await servers.start()

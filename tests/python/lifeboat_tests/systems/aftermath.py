@@ -6,6 +6,7 @@ from pathlib import Path
 from lifeboat_tests.systems.fixtures import fill, read_all
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.limited import ACCOUNT
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
 from lifeboat_tests.systems.servers import Servers
@@ -29,6 +30,7 @@ async def replacement_names_all_messages_of_a_recreated_stream(path: Path) -> No
         assert len(printed.stdout.splitlines()) == len(newer), printed
 
 
+@slow
 async def killed_replacement_is_reported_until_it_is_repeated(path: Path) -> None:
     async def kill_at(call: str, text: bytes) -> None:
         async def kill(request: Request) -> Json | None:
@@ -58,6 +60,7 @@ async def killed_replacement_is_reported_until_it_is_repeated(path: Path) -> Non
         await servers.expect(0, triage)
 
 
+@slow
 async def replacement_on_three_nodes_ends_while_one_is_down(path: Path) -> None:
     async with Servers(path, 3, accounts=(ACCOUNT,), version="2.15.1") as servers:
         saved = await fill(servers, has_copies=False)

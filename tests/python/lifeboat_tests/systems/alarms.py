@@ -7,6 +7,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, start, update
 from lifeboat_tests.systems.jwts import limits
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 
@@ -149,6 +150,7 @@ async def old_backup_with_newer_messages_is_stale(path: Path) -> None:
         await servers.expect(0, f"{AUDIT} --max-age 32d")
 
 
+@slow
 async def missing_replica_fails_the_audit_on_three_nodes(path: Path) -> None:
     async with Servers(path, 3, accounts=SHOP, version="2.12.8") as servers:
         shop = await start(servers)
@@ -164,6 +166,7 @@ async def missing_replica_fails_the_audit_on_three_nodes(path: Path) -> None:
         await until(lambda: servers.expect(10, "audit --context shop", text))
 
 
+@slow
 async def replica_that_is_not_built_is_inconclusive_on_three_nodes(path: Path) -> None:
     async with Servers(path, 3, accounts=SHOP, version="2.12.8") as servers:
         shop = await start(servers)
@@ -180,6 +183,7 @@ async def replica_that_is_not_built_is_inconclusive_on_three_nodes(path: Path) -
         await until(lambda: servers.expect(11, "audit --context shop", text))
 
 
+@slow
 async def full_stream_is_blocked_and_full_queue_is_unknown(path: Path) -> None:
     async with Servers(path, accounts=SHOP) as servers:
         shop = await start(servers)
@@ -200,6 +204,7 @@ async def full_stream_is_blocked_and_full_queue_is_unknown(path: Path) -> None:
         await servers.expect(0, f"{TRIAGE} --allow stream-full:JOBS")
 
 
+@slow
 async def full_tier_is_found_on_three_nodes(path: Path) -> None:
     async def is_usage_reported() -> None:
         stored = (await shop.api("STREAM.INFO.ORDERS"))["state"]["bytes"]
@@ -224,6 +229,7 @@ async def full_tier_is_found_on_three_nodes(path: Path) -> None:
             await servers.expect(10, command, "tier R3 of")
 
 
+@slow
 async def stuck_source_is_found_beside_other_traffic(path: Path) -> None:
     async def probe() -> None:
         sources = (await shop.api("STREAM.INFO.ALL"))["sources"]

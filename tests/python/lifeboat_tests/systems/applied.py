@@ -7,6 +7,7 @@ from lifeboat_tests.disasters.attendant import Kill
 from lifeboat_tests.disasters.draw import Disaster
 from lifeboat_tests.disasters.run import survive_with_apply
 from lifeboat_tests.systems.fixtures import fill, read_all
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.terminal import terminal
 
@@ -43,6 +44,7 @@ async def nothing_is_destroyed_without_a_terminal_and_a_yes(path: Path) -> None:
         assert not (path / "lifeboat-recovery.json").exists()
 
 
+@slow
 async def accepted_loss_stays_out_of_the_plan(path: Path) -> None:
     async with Servers(path, accounts=("billing", "shop")) as servers:
         expected = await fill(servers, has_copies=False)
@@ -118,6 +120,7 @@ async def journal_of_each_release_is_continued(path: Path) -> None:
             assert await read_all(servers) == before
 
 
+@slow
 async def lost_quorum_is_recovered_although_a_restore_is_killed(path: Path) -> None:
     disaster = Disaster.parse("working,lost,lost")
     attendant = await survive_with_apply(path, disaster, Kill.IN_RESTORE)
@@ -125,6 +128,7 @@ async def lost_quorum_is_recovered_although_a_restore_is_killed(path: Path) -> N
     assert "came back" in attendant.summary, attendant.summary
 
 
+@slow
 async def removed_server_is_not_mentioned_at_the_end(path: Path) -> None:
     disaster = Disaster.parse("working,working,working,working,lost")
     attendant = await survive_with_apply(path, disaster)

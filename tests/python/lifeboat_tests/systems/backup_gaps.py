@@ -4,6 +4,7 @@ import json
 from functools import partial
 from pathlib import Path
 
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Result, Servers
 from lifeboat_tests.systems.workers import add_far_context, add_worker, repeat
@@ -35,6 +36,7 @@ async def backup_of_nothing_is_incomplete(path: Path) -> None:
         await servers.expect(2, f"{account} wrong --allow no-stream", "`no-streams`")
 
 
+@slow
 async def jobs_that_workers_keep_passing_on_are_saved_or_missed(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -68,6 +70,7 @@ async def jobs_that_workers_keep_passing_on_are_saved_or_missed(path: Path) -> N
         await servers.expect(0, "verify accepted")
 
 
+@slow
 async def distant_queues_whose_jobs_end_there_are_complete(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -93,6 +96,7 @@ async def jwts_that_no_resolver_lists_are_missed(path: Path) -> None:
         await servers.expect(0, "verify accepted")
 
 
+@slow
 async def list_of_a_server_without_its_peers_is_not_trusted(path: Path) -> None:
     async with Servers(path, nodes=3, accounts=("shop",)) as servers:
         await servers.start()

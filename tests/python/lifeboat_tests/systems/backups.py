@@ -16,10 +16,12 @@ from lifeboat_tests.systems.fixtures import (
     log_in,
     read_all,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 
 
+@slow
 async def busy_system_returns_after_the_loss_of_every_disk(path: Path) -> None:
     async with Servers(path, nodes=3, has_operator=True) as servers:
         before, logins = await fill(servers), "--sys-context sys --creds-dir creds"
@@ -51,6 +53,7 @@ async def busy_system_returns_after_the_loss_of_every_disk(path: Path) -> None:
         await check_copies_follow(servers)
 
 
+@slow
 async def restore_test_checks_copies_across_accounts(path: Path) -> None:
     async with Servers(path) as servers:
         await fill(servers)
@@ -74,6 +77,7 @@ async def restore_test_checks_copies_across_accounts(path: Path) -> None:
         (await servers.run(restore)).expect(12, "will not receive the next")
 
 
+@slow
 async def jobs_that_move_between_accounts_are_in_the_backup(path: Path) -> None:
     async def work(source: Plain, target: Plain) -> None:
         while not saving.done():
@@ -106,6 +110,7 @@ async def jobs_that_move_between_accounts_are_in_the_backup(path: Path) -> None:
         assert {job for payloads in content.values() for job in payloads} == jobs
 
 
+@slow
 async def account_without_a_login_is_named(path: Path) -> None:
     async with Servers(path) as servers, Servers(path / "other") as other:
         await fill(servers, has_copies=False)
@@ -127,6 +132,7 @@ async def account_without_a_login_is_named(path: Path) -> None:
         (await servers.run(restore)).expect(12, lack)
 
 
+@slow
 async def no_data_reaches_another_account(path: Path) -> None:
     async with Servers(path) as servers:
         before = await fill(servers)
@@ -182,6 +188,7 @@ async def resumed_restore_accepts_no_stream_that_was_created_again(path: Path) -
         assert await read_all(servers) == before
 
 
+@slow
 async def newer_and_foreign_jwts_are_not_replaced(path: Path) -> None:
     async with Servers(path, has_operator=True) as servers:
         before = await fill(servers, has_copies=False)
@@ -202,6 +209,7 @@ async def newer_and_foreign_jwts_are_not_replaced(path: Path) -> None:
         assert len(list(path.glob("other/n1/jwt/*.jwt"))) == 1
 
 
+@slow
 async def permissions_in_the_manual_suffice(path: Path) -> None:
     manual = ROOT / "docs/reference/connections.md"
     _, of_account, _of_restores, of_system = manual.read_text().split("```text")
@@ -224,6 +232,7 @@ async def permissions_in_the_manual_suffice(path: Path) -> None:
         assert "Violation" not in (path / "n1.log").read_text()
 
 
+@slow
 async def streams_return_to_their_clusters(path: Path) -> None:
     async def read_places() -> dict[str, tuple[str, object]]:
         shop = await servers.login("shop")

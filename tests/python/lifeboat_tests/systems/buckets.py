@@ -8,6 +8,7 @@ from pathlib import Path
 from nats.js.api import RetentionPolicy
 
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.relay import add_slow_context
 from lifeboat_tests.systems.rollbacks import roll_back
 from lifeboat_tests.systems.servers import Servers
@@ -23,6 +24,7 @@ async def save(servers: Servers, number: int) -> None:
         )
 
 
+@slow
 async def later_writes_do_not_hide_a_purge(path: Path) -> None:
     async def expect_missed() -> None:
         for source in SOURCES:
@@ -52,6 +54,7 @@ async def later_writes_do_not_hide_a_purge(path: Path) -> None:
         await expect_missed()
 
 
+@slow
 async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -81,6 +84,7 @@ async def compaction_of_saved_markers_is_no_loss(path: Path) -> None:
         assert set(cases.values()) == {"needs-restore"}, cases
 
 
+@slow
 async def chunks_are_missed_whenever_their_object_was_described(path: Path) -> None:
     async def describe(store: str, name: str = "a") -> None:
         body = json.dumps({"name": name, "nuid": "id", "chunks": 3}).encode()
@@ -121,6 +125,7 @@ async def chunks_are_missed_whenever_their_object_was_described(path: Path) -> N
         await expect_missed()
 
 
+@slow
 async def deleted_key_that_has_returned_is_found(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -139,6 +144,7 @@ async def deleted_key_that_has_returned_is_found(path: Path) -> None:
             await save(servers, number)
 
 
+@slow
 async def marker_that_a_point_does_not_follow_is_not_checked(path: Path) -> None:
     async def write(name: str, keys: range, *operations: str) -> None:
         for key, operation in ((key, one) for key in keys for one in operations):
@@ -172,6 +178,7 @@ async def marker_that_a_point_does_not_follow_is_not_checked(path: Path) -> None
             assert passed == ["KV_intact"], (source, cases, unchecked)
 
 
+@slow
 async def key_that_is_not_counted_in_time_is_unknown(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -189,6 +196,7 @@ async def key_that_is_not_counted_in_time_is_unknown(path: Path) -> None:
         assert "lacks" not in slow.expect(11, "were not read in time").stdout
 
 
+@slow
 async def expired_keys_are_no_loss(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

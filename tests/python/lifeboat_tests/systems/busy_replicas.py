@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import shop_servers, start
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 
 MESSAGES = 400
@@ -15,6 +16,7 @@ async def publish_slowly(shop: Plain) -> None:
         await asyncio.sleep(0.3)
 
 
+@slow
 async def replica_without_the_backlog_is_reported_on_three_nodes(path: Path) -> None:
     async def expect_current_followers() -> list[str]:
         followers = (await shop.api("STREAM.INFO.ORDERS"))["cluster"]["replicas"]

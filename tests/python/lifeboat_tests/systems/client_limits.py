@@ -5,6 +5,7 @@ from pathlib import Path
 
 from lifeboat_tests.systems.edges import STREAMS, back_up_small_streams
 from lifeboat_tests.systems.link import Link, Packet, add_context, add_distant_context
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 
@@ -23,10 +24,12 @@ async def move_streams_within(path: Path, limit: int, nodes: int = 1) -> None:
         assert [len(await shop.read(stream)) for stream in STREAMS] == [2] * 24
 
 
+@slow
 async def parallel_transfers_fit_the_limit_of_subscriptions(path: Path) -> None:
     await move_streams_within(path, 20)
 
 
+@slow
 async def transfers_of_a_cluster_fit_the_least_limit(path: Path) -> None:
     await move_streams_within(path, 6, nodes=3)
 
@@ -44,6 +47,7 @@ async def replacement_without_room_to_subscribe_deletes_nothing(path: Path) -> N
         assert await shop.read("ORDERS") == payloads
 
 
+@slow
 async def snapshot_without_room_to_subscribe_names_the_limit(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         servers.extra_config = {"max_subscriptions": 1}
@@ -82,6 +86,7 @@ async def publish_many(shop: Plain, stream: str, count: int) -> None:
     await shop.client.request(f"{stream}.x", b"x", 60)
 
 
+@slow
 async def requests_of_all_streams_share_a_bound(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

@@ -12,6 +12,7 @@ from lifeboat_tests.advice.fixtures import (
     shop_servers,
     start,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import VERSIONS, stored
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.present import expect_idle
@@ -115,6 +116,7 @@ async def subscribed_worker_gets_only_what_it_had_not_finished(path: Path) -> No
         await add_worker(shop, "ORDERS", deliver_subject="deliver")
 
 
+@slow
 async def consumer_of_new_messages_keeps_its_definition(path: Path) -> None:
     for version in VERSIONS:
         async with shop_servers(path / version, version) as servers:

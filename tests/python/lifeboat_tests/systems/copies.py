@@ -9,6 +9,7 @@ from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
 from lifeboat_tests.systems.fixtures import follow_triage, read_all
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Result, Servers, upstream
 
@@ -56,6 +57,7 @@ async def triage(servers: Servers) -> Result:
     return await servers.run(f"{TRIAGE} {options}")
 
 
+@slow
 async def copies_that_have_skipped_messages_are_found(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await begin(servers)
@@ -150,6 +152,7 @@ async def empty_upstream_gets_its_sequences_back(path: Path) -> None:
         assert (await shop.request("ORDERS.x"))["seq"] == 21
 
 
+@slow
 async def upstreams_are_restored_before_their_copies(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         shop, billing = await begin(servers)
@@ -167,6 +170,7 @@ async def upstreams_are_restored_before_their_copies(path: Path) -> None:
         await publish(servers, 5, [*COPIES, "A"])
 
 
+@slow
 async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -188,6 +192,7 @@ async def mirror_that_takes_no_messages_is_not_healthy(path: Path) -> None:
         assert cut.code != 0 and cases.get("shop/FULL") != "healthy", cut
 
 
+@slow
 async def filtered_mirror_of_a_rolled_back_upstream_is_found(path: Path) -> None:
     async def publish_pairs(count: int, first: int = 0) -> None:
         shop = await servers.login("shop")

@@ -14,6 +14,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
 )
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 
@@ -124,6 +125,7 @@ async def finish(shop: Plain, stream: str, jobs: set[str]) -> None:
         await until(next_job)
 
 
+@slow
 async def restored_copy_is_compared_with_its_upstream(path: Path) -> None:
     """The durable consumer of the source has passed what the backup lacks."""
 

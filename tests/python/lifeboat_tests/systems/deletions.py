@@ -8,6 +8,7 @@ from lifeboat_tests.months import devices
 from lifeboat_tests.months.site import Site
 from lifeboat_tests.server import reserve_port
 from lifeboat_tests.systems.fixtures import fill, follow_triage
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.queues import wait_empty, work
 from lifeboat_tests.systems.servers import Servers
@@ -37,6 +38,7 @@ async def expect_quiet(servers: Servers, options: str = "") -> None:
     assert len(result.stdout.splitlines()) <= 4, result.stdout
 
 
+@slow
 async def deletion_is_confirmed_once(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -218,6 +220,7 @@ async def new_worker_of_a_work_queue_raises_no_alarm(path: Path) -> None:
         await servers.expect(0, f"{TRIAGE} --details", "point 1 (10 messages of JOBS)")
 
 
+@slow
 async def expiry_of_a_last_message_fails_no_restore(path: Path) -> None:
     """nats-server 2.11.11 then misses the earlier messages of the subject."""
 

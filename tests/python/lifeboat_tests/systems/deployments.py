@@ -6,6 +6,7 @@ from pathlib import Path
 from lifeboat_tests.server import Server, reserve_port
 from lifeboat_tests.systems.fixtures import fill, read_all
 from lifeboat_tests.systems.jwts import UNLIMITED, Json, Key, credentials_file
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers
 
@@ -38,6 +39,7 @@ async def start_leaf_with_cache(servers: Servers, port: int) -> None:
     await until(probe)
 
 
+@slow
 async def cache_resolver_does_not_hide_the_jwts(path: Path) -> None:
     async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
         port = reserve_port(servers)
@@ -100,6 +102,7 @@ async def jwt_of_an_operator_with_strict_keys_is_not_pushed(path: Path) -> None:
         await servers.expect(15, command, "operator")
 
 
+@slow
 async def server_at_its_limit_of_assets_is_no_spare(path: Path) -> None:
     async def finds_no_spare() -> bool:
         audit = await servers.run("lifeboat audit --sys-context sys --json")

@@ -11,6 +11,7 @@ from nats.js.api import ObjectMeta, ObjectMetaOptions
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.link import Link, Traffic, add_distant_context
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import VERSIONS
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
@@ -86,6 +87,7 @@ async def stream_that_fills_up_gets_a_prefix(path: Path) -> None:
         assert [one for one in await read(shop, "F") if one[0] == "F.a"] == events
 
 
+@slow
 async def chunks_of_a_killed_run_make_room_for_the_next(path: Path) -> None:
     saved = {"small": b"x", "video": os.urandom(2_000_000)}
     async with shop_servers(path, VERSIONS[1]) as servers:
@@ -108,6 +110,7 @@ async def chunks_of_a_killed_run_make_room_for_the_next(path: Path) -> None:
         assert await objects(shop) == saved
 
 
+@slow
 async def key_that_a_client_writes_meanwhile_is_no_loss(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
@@ -154,6 +157,7 @@ async def one_message_among_many_takes_few_requests(path: Path) -> None:
             assert await read(shop, "ORDERS") == [*events[:2], *events[3:], events[2]]
 
 
+@slow
 async def many_keys_return_with_their_history(path: Path) -> None:
     keys = [f"$KV.shop.k{number}" for number in range(300)]
     values = [(key, f"{key} {version}") for key in keys for version in range(3)]
@@ -204,6 +208,7 @@ async def many_objects_return_whole(path: Path) -> None:
         assert await objects(shop) == saved
 
 
+@slow
 async def many_streams_are_saved_and_created_together(path: Path) -> None:
     """A cluster also gets several restores at the same time."""
     names = sorted(f"S{number}" for number in range(24))

@@ -23,6 +23,7 @@ from lifeboat_tests.advice.shell import expect_accepted, pasted
 from lifeboat_tests.paths import find_lifeboat
 from lifeboat_tests.systems.fixtures import repair_steps
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Result
 
@@ -222,6 +223,7 @@ async def drill(directory: Path, name: str) -> str:
     return f"{steps}; slowest triage {lab.slowest:.1f} s"
 
 
+@slow
 async def plan_for_a_lost_node_passes_its_drill(path: Path) -> None:
     await drill(path, "two-streams-node-lost")
 

@@ -9,6 +9,7 @@ import nats
 from lifeboat_tests.server import VERSION, Server, reserve_port
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.link import Link, add_context
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.stories import AUDIT, OLD_VERSION, Writer
@@ -84,14 +85,17 @@ async def standalone_leaf_node_gets_one_upload_at_a_time(path: Path) -> None:
     await restore_to_edge(path, {})
 
 
+@slow
 async def standalone_server_with_a_cluster_name_gets_one_upload(path: Path) -> None:
     await restore_to_edge(path, {"cluster": {"name": "stores"}})
 
 
+@slow
 async def old_standalone_leaf_node_gets_one_upload_at_a_time(path: Path) -> None:
     await restore_to_edge(path, {}, OLD_VERSION)
 
 
+@slow
 async def server_named_like_its_cluster_is_not_standalone(path: Path) -> None:
     async with Servers(path, 3, accounts=("shop",)) as servers:
         routes = [f"nats://127.0.0.1:{port}" for port in servers.routes.values()]
@@ -141,10 +145,12 @@ async def purge_on_a_late_edge(path: Path, extra: Json) -> None:
         await servers.expect(0, "audit --repo repo --context shop")
 
 
+@slow
 async def purge_in_another_domain_is_not_recorded(path: Path) -> None:
     await purge_on_a_late_edge(path, {"jetstream": {"domain": "edge"}})
 
 
+@slow
 async def purge_on_a_leaf_node_without_a_domain_is_not_recorded(path: Path) -> None:
     await purge_on_a_late_edge(path, {})
 
@@ -160,6 +166,7 @@ async def leaf_node_that_connects_later_ends_the_subscription(path: Path) -> Non
         await writer.wait_for("leaf connections")
 
 
+@slow
 async def leaf_node_of_a_distant_server_is_noticed(path: Path) -> None:
     async with Servers(path, 2, accounts=("shop",)) as servers:
         await servers.start()

@@ -6,6 +6,7 @@ from pathlib import Path
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start, update
 from lifeboat_tests.systems.counted import publish
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
 
@@ -41,6 +42,7 @@ async def creation_times(shop: Plain, stream: str, nodes: list[str]) -> set[str]
     return {(await elect(shop, stream, node))["created"] for node in nodes}
 
 
+@slow
 async def replicas_agree_on_their_creation_on_three_nodes(path: Path) -> None:
     async with shop_servers(path, NEWEST, nodes=3) as servers:
         shop = await start(servers)
@@ -85,6 +87,7 @@ async def source_copies_nothing_twice_on_three_nodes(path: Path) -> None:
             await expect_messages(shop, "ALL", payloads)
 
 
+@slow
 async def replica_with_another_creation_time_is_named_on_three_nodes(
     path: Path,
 ) -> None:
@@ -135,6 +138,7 @@ class EarlyClient:
         assert listing["consumers"] == ["billing"]
 
 
+@slow
 async def early_consumer_of_a_client_resets_no_position_on_three_nodes(
     path: Path,
 ) -> None:

@@ -6,6 +6,7 @@ import signal
 from pathlib import Path
 
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request
 from lifeboat_tests.systems.servers import Servers
 
@@ -130,6 +131,7 @@ async def overwritten_bucket_is_encrypted(path: Path) -> None:
         assert count_encrypted(path) == 1
 
 
+@slow
 async def continued_recovery_reads_what_it_has_encrypted(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, shop_servers, start
 from lifeboat_tests.systems.fixtures import fill
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 
@@ -73,6 +74,7 @@ async def restore_closes_its_incident(path: Path) -> None:
     await restore_ends_the_alarms_of(path, is_repository=True)
 
 
+@slow
 async def backups_of_an_outage_show_no_loss_after_the_restore(path: Path) -> None:
     await restore_ends_the_alarms_of(path, is_repository=False)
 
@@ -119,6 +121,7 @@ async def restored_consumer_closes_its_incident(path: Path) -> None:
         assert await place.losses() == []
 
 
+@slow
 async def restored_position_is_not_undone_by_a_later_backup(path: Path) -> None:
     """Before 2.14, the restore creates the consumer again."""
     for is_repository in (False, True):
@@ -158,6 +161,7 @@ async def consumer_in_the_backup_of_an_outage_is_no_loss(path: Path) -> None:
         assert await place.losses() == []
 
 
+@slow
 async def acceptance_covers_one_loss_in_every_place(path: Path) -> None:
     for is_repository in (False, True):
         for has_later_backup in (False, True):

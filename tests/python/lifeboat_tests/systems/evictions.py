@@ -11,6 +11,7 @@ from lifeboat_tests.advice.fixtures import add_worker
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.queues import work
 from lifeboat_tests.systems.rollbacks import LOGINS
@@ -51,6 +52,7 @@ async def has_dropped_jobs(client: Plain, queue: str) -> bool:
     return bool(state["last_seq"] - state["messages"] > delivered["consumer_seq"])
 
 
+@slow
 async def only_an_earlier_eviction_explains_a_purge(path: Path) -> None:
     """The jobs after the second backup reach every limit, or could have by their sizes."""
 
@@ -119,6 +121,7 @@ async def size_limit_hides_no_purge_after_a_restore(path: Path) -> None:
         assert "PURGED" in unchecked_streams(result.json, "restored or created again")
 
 
+@slow
 async def full_queue_that_is_busy_during_its_backup_is_healthy(path: Path) -> None:
     """Its newest jobs do not fit into the backup, which only reserves their sequences."""
 

@@ -15,6 +15,7 @@ from lifeboat_tests.readme import expect_shown
 from lifeboat_tests.systems.applied import APPLY, answer
 from lifeboat_tests.systems.counted import publish
 from lifeboat_tests.systems.gaps import restart
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Result, Servers
 from lifeboat_tests.systems.terminal import terminal
@@ -103,6 +104,7 @@ async def keep_newer_repairs_the_copies_too(path: Path) -> None:
         await expect_family(servers, shop, payloads + newer, "COPY", "ALL")
 
 
+@slow
 async def restored_queue_stays_healthy_until_it_is_created_again(path: Path) -> None:
     async def create_queue() -> None:
         await shop.create("JOBS", retention="workqueue")
@@ -166,6 +168,7 @@ async def source_that_has_begun_anew_gives_its_messages_back(path: Path) -> None
     await recover_recreated_upstream(path, NEWEST, newer=3)
 
 
+@slow
 async def source_that_has_skipped_messages_gets_them(path: Path) -> None:
     await recover_recreated_upstream(path, "2.12.8", newer=17)
 
@@ -312,6 +315,7 @@ async def jobs_that_are_finished_while_the_question_is_open_stay_finished(
         assert await shop.read("JOBS") == jobs[:20] + jobs[26:]
 
 
+@slow
 async def many_lost_streams_take_one_question(path: Path) -> None:
     async with shop_servers(path, NEWEST) as servers:
         shop = await start(servers)
@@ -355,6 +359,7 @@ async def queue_that_would_repeat_its_jobs_refuses_the_plan(path: Path) -> None:
         assert (await shop.read("ORDERS"), await shop.read("JOBS")) == ([], jobs)
 
 
+@slow
 async def recovery_that_is_killed_with_a_detached_source_continues(path: Path) -> None:
     async def is_detached() -> None:
         assert not (await shop.api("STREAM.INFO.ALL"))["config"].get("sources")
@@ -404,6 +409,7 @@ async def rollback_keeps_what_clients_have_done_since(path: Path) -> None:
         assert await consume(shop, "JOBS", 18) == jobs[10:]
 
 
+@slow
 async def new_mirror_that_has_caught_up_gets_its_older_messages(path: Path) -> None:
     async def keep_publishing() -> None:
         while True:

@@ -14,6 +14,7 @@ from random import Random
 from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers, upstream
 
@@ -222,14 +223,17 @@ async def check_survivors(path: Path, version: str) -> None:
         await check_passed(servers, passed)
 
 
+@slow
 async def restores_of_upstreams_agree_with_a_model_of_survivors(path: Path) -> None:
     await check_survivors(path / "new", "2.15.1")
     await check_survivors(path / "old", "2.12.8")
 
 
+@slow
 async def restores_of_copies_agree_with_a_model_of_upstreams(path: Path) -> None:
     await check(path, VERSION)
 
 
+@slow
 async def restores_of_copies_agree_with_that_model_on_2_12(path: Path) -> None:
     await check(path, "2.12.8")

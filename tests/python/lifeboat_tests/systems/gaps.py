@@ -6,6 +6,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, start
 from lifeboat_tests.systems.alarms import AUDIT, BACKUP, SHOP, TRIAGE, put
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.restricted import RestrictedServers
 from lifeboat_tests.systems.servers import Servers
@@ -41,6 +42,7 @@ async def roll_back_after_backup(servers: Servers) -> Plain:
     return shop
 
 
+@slow
 async def missing_login_is_a_gap_after_a_restart(path: Path) -> None:
     async with Servers(path, accounts=SHOP) as servers:
         await roll_back_after_backup(servers)
@@ -81,6 +83,7 @@ async def denied_read_is_a_gap(path: Path) -> None:
         await servers.expect(0, f"{audit} --allow unread-messages")
 
 
+@slow
 async def rollback_is_found_behind_ten_backups(path: Path) -> None:
     async with Servers(path, accounts=SHOP) as servers:
         shop = await roll_back_after_backup(servers)
@@ -91,6 +94,7 @@ async def rollback_is_found_behind_ten_backups(path: Path) -> None:
         await servers.expect(11, TRIAGE, "b/0/")
 
 
+@slow
 async def recovery_without_logins_takes_those_of_the_backup(path: Path) -> None:
     async with Servers(path, accounts=SHOP) as servers:
         shop = await start(servers)
@@ -132,6 +136,7 @@ async def older_incidents_are_a_gap(path: Path) -> None:
         await servers.expect(11, REPO_TRIAGE, "older open incidents")
 
 
+@slow
 async def purge_that_work_has_hidden_is_a_loss_on_an_older_server(path: Path) -> None:
     async with Servers(path, accounts=SHOP, version="2.12.8") as servers:
         shop = await start(servers)

@@ -14,6 +14,7 @@ from lifeboat_tests.advice.fixtures import (
     update,
 )
 from lifeboat_tests.server import VERSION
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.proxy import Proxy, Request
 from lifeboat_tests.systems.queues import wait_empty
@@ -134,6 +135,7 @@ async def restore_that_a_source_would_copy_again_is_refused(path: Path) -> None:
         await servers.expect(0, restore)
 
 
+@slow
 async def restore_of_expired_messages_is_refused(path: Path) -> None:
     async def probe() -> None:
         assert await shop.read("LOCKS") == []
@@ -170,6 +172,7 @@ async def restore_of_expired_messages_is_refused(path: Path) -> None:
         assert await shop.read("LOCKS") == locks
 
 
+@slow
 async def copy_of_a_silent_queue_is_not_replaced(path: Path) -> None:
     async with two_domains(path, VERSION) as domains:
         west, east = await start(domains.west), await domains.connect_east()

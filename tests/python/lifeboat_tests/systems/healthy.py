@@ -6,6 +6,7 @@ import signal
 from functools import partial
 from pathlib import Path
 
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.workers import add_worker, repeat
@@ -46,6 +47,7 @@ async def start_clients(servers: Servers) -> list[asyncio.Task[None]]:
     ]
 
 
+@slow
 async def nightly_recipe_of_a_healthy_account_raises_no_alarm(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -66,6 +68,7 @@ async def nightly_recipe_of_a_healthy_account_raises_no_alarm(path: Path) -> Non
         assert not any(client.done() for client in clients)
 
 
+@slow
 async def continuous_backup_of_a_healthy_account_raises_no_alarm(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

@@ -10,6 +10,7 @@ from random import Random
 
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 
@@ -90,6 +91,7 @@ async def find_harmed(shop: Plain, buckets: list[Bucket]) -> set[str]:
     return harmed
 
 
+@slow
 async def triage_agrees_with_a_model_of_rollbacks(path: Path) -> None:
     async def write_all(most: int) -> None:
         shop = await servers.login("shop")

@@ -13,6 +13,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
     update,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import KEEP, VERSIONS, put
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.present import expect_idle
@@ -82,6 +83,7 @@ async def queue_gets_the_jobs_of_a_purge_with_wildcards(path: Path) -> None:
         assert await consume(shop, "JOBS", 4) == jobs
 
 
+@slow
 async def prune_keeps_the_point_before_every_loss(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
@@ -110,6 +112,7 @@ async def prune_keeps_the_point_before_every_loss(path: Path) -> None:
         assert kept == [[points[-1] + 1] * 2], kept
 
 
+@slow
 async def small_loss_needs_the_choice_of_a_point(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
@@ -151,6 +154,7 @@ async def system_reports_a_small_loss(path: Path) -> None:
         await servers.expect(15, f"{restore} --at last-good", "several open incidents")
 
 
+@slow
 async def last_good_is_refused_after_two_losses(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
@@ -222,6 +226,7 @@ async def unselected_stream_is_restored_as_incomplete(path: Path) -> None:
         await servers.expect(0, f"{RESTORE} --at 1")
 
 
+@slow
 async def failing_stream_ends_backup_and_restore_with_12(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1], nodes=3) as servers:
         shop = await start(servers)
@@ -277,6 +282,7 @@ async def skipped_pending_message_is_reported(path: Path) -> None:
         await servers.expect(12, RESTORE, "worker skips at least 1 message")
 
 
+@slow
 async def healthy_account_gets_0_from_every_round(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)

@@ -5,6 +5,7 @@ from pathlib import Path
 from lifeboat_tests.systems.advice import cases_of
 from lifeboat_tests.systems.copies import ACCOUNTS, COPIES, begin, publish, triage
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers, upstream
 
 
@@ -30,6 +31,7 @@ async def copies_without_the_import_of_their_messages_are_named(path: Path) -> N
         await servers.expect(11, "audit --sys-context sys --backups b", lack)
 
 
+@slow
 async def source_resumes_where_the_restore_says(path: Path) -> None:
     async def change_source(**changes: object) -> None:
         source: Json = upstream("billing", "shop", "ORDERS") | changes

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from lifeboat_tests.systems.limited import ACCOUNT
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.queues import wait_empty, work
 from lifeboat_tests.systems.servers import Servers
@@ -48,6 +49,7 @@ async def reset_of_a_worker_leads_to_no_restore(path: Path) -> None:
         assert not any("lifeboat restore" in str(step["command"]) for step in steps)
 
 
+@slow
 async def partial_purge_is_certain_on_servers_without_resets(path: Path) -> None:
     async with Servers(path, accounts=(ACCOUNT,), version="2.12.8") as servers:
         client = await start_with_saved_queue(servers)
@@ -56,6 +58,7 @@ async def partial_purge_is_certain_on_servers_without_resets(path: Path) -> None
             await servers.expect(10, audit, "lost 30 messages that")
 
 
+@slow
 async def renamed_three_nodes_pass_no_audit_until_restored(path: Path) -> None:
     async def back_up_and_audit(day: str, code: int, *texts: str) -> None:
         backup = f"backup system b/{day} {servers.logins()} --allow no-streams"
@@ -85,6 +88,7 @@ async def renamed_three_nodes_pass_no_audit_until_restored(path: Path) -> None:
         await back_up_and_audit("thursday", 0)
 
 
+@slow
 async def single_server_beside_three_nodes_is_no_earlier_cluster(path: Path) -> None:
     async with (
         Servers(path, accounts=(ACCOUNT,)) as production,

@@ -20,6 +20,7 @@ from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, unchecked_streams
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.relay import add_slow_context
 from lifeboat_tests.systems.servers import Servers
@@ -162,6 +163,7 @@ async def expect(
     assert found == harmed, (options, found ^ harmed, result)
 
 
+@slow
 async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
     async def restart() -> None:
         await servers.start()
@@ -219,6 +221,7 @@ async def generated_losses_are_found_and_work_is_not(path: Path) -> None:
         await expect(servers, f"--repo r {LOGIN}", harmed)
 
 
+@slow
 async def newest_of_too_many_backups_is_advised(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -238,6 +241,7 @@ async def newest_of_too_many_backups_is_advised(path: Path) -> None:
         assert result["streams"][0]["backup"]["path"] == "b/b/shop/ORDERS"
 
 
+@slow
 async def overtaken_mirror_and_moved_consumer_are_found(path: Path) -> None:
     async with Servers(path) as servers:
         await fill(servers)
@@ -258,6 +262,7 @@ async def overtaken_mirror_and_moved_consumer_are_found(path: Path) -> None:
         (await servers.run(resume)).expect(12, "acknowledged up to sequence 5")
 
 
+@slow
 async def restored_stream_whose_messages_have_expired_is_healthy(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -288,6 +293,7 @@ async def sequences_that_a_restore_leaves_out_are_no_loss(path: Path) -> None:
         (await servers.run(f"{TRIAGE} --backups {backup} --context billing")).expect(0)
 
 
+@slow
 async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -308,6 +314,7 @@ async def backup_after_a_restore_shows_that_a_queue_continues(path: Path) -> Non
             await back_up(servers, directory)
 
 
+@slow
 async def dismissed_loss_hides_no_later_one(path: Path) -> None:
     async def dismissal(command: str) -> str:
         await servers.expect(10, command, "run `lifeboat accept ")
@@ -343,6 +350,7 @@ async def dismissed_loss_hides_no_later_one(path: Path) -> None:
         )
 
 
+@slow
 async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -353,6 +361,7 @@ async def login_that_reads_no_messages_in_time_is_unknown(path: Path) -> None:
         await servers.expect(11, f"{triage} --context slow", "were not read in time")
 
 
+@slow
 async def new_history_that_outgrows_the_old_one_is_found(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         configs: dict[str, Json] = {"LOG": {}, "RING": {"max_msgs": 10}}
@@ -371,6 +380,7 @@ async def new_history_that_outgrows_the_old_one_is_found(path: Path) -> None:
             assert set(cases_of(result).values()) == {"unknown"}, result
 
 
+@slow
 async def work_and_limits_before_a_restore_are_no_loss(path: Path) -> None:
     async def back_up_and_triage() -> None:
         await servers.expect(0, f"backup system b/{next(numbers)} {servers.logins()}")

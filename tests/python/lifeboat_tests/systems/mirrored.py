@@ -4,6 +4,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import SHOP, add_worker, consume, start
 from lifeboat_tests.systems.counted import KEEP_NEWER, publish
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.tallied import Row, attend, last_table
@@ -25,6 +26,7 @@ async def create_again(shop: Plain, count: int) -> list[str]:
     return await publish(shop, "ORDERS", count)
 
 
+@slow
 async def mirror_is_the_only_source_without_a_backup(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
@@ -38,6 +40,7 @@ async def mirror_is_the_only_source_without_a_backup(path: Path) -> None:
         await shop.wait_for("COPY", payloads)
 
 
+@slow
 async def mirror_that_is_ahead_gives_its_messages_back(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import follow_triage
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.servers import Servers, upstream
 from lifeboat_tests.systems.stale import COPIES, delete_copies, start_with_copies
@@ -35,6 +36,7 @@ async def drain(shop: Plain, last: str) -> None:
     await shop.api("STREAM.PURGE.JOBS")
 
 
+@slow
 async def last_good_names_the_copies_of_another_history(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
@@ -64,6 +66,7 @@ async def last_good_names_the_copies_of_another_history(path: Path) -> None:
         assert result.stderr.count(FORKED) == len(COPIES), result
 
 
+@slow
 async def last_good_names_a_drained_queue_that_is_ahead(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start_with_queue(servers)
@@ -82,6 +85,7 @@ async def last_good_names_a_drained_queue_that_is_ahead(path: Path) -> None:
         await servers.expect(10, "restore test --repo r --at last-good", "the next 5")
 
 
+@slow
 async def saved_copies_give_back_what_their_upstream_has_lost(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
@@ -103,6 +107,7 @@ async def saved_copies_give_back_what_their_upstream_has_lost(path: Path) -> Non
             assert await client.read(name) == restored, name
 
 
+@slow
 async def backups_of_two_histories_do_not_fit_together(path: Path) -> None:
     async def expect_harms(copies: str, orders: str, harms: int) -> None:
         for name, night in (("ORDERS", orders), ("LOCAL", copies), ("OWN", copies)):
@@ -147,6 +152,7 @@ async def source_that_starts_beyond_a_restored_stream_is_named(path: Path) -> No
             await servers.expect(code, restore)
 
 
+@slow
 async def incident_names_the_repository_of_its_point(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
@@ -172,6 +178,7 @@ async def incident_names_the_repository_of_its_point(path: Path) -> None:
             assert await billing.read("BILLS") == saved
 
 
+@slow
 async def drained_queue_keeps_its_backlog_without_its_upstream(path: Path) -> None:
     async def probe() -> None:
         assert (await shop.api("STREAM.INFO.JOBS"))["sources"][0]["lag"] > 0
@@ -202,6 +209,7 @@ async def drained_queue_keeps_its_backlog_without_its_upstream(path: Path) -> No
         await shop.wait_for("JOBS", payloads[5:])
 
 
+@slow
 async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start_with_queue(servers)
@@ -214,6 +222,7 @@ async def copies_that_triage_can_not_compare_are_named(path: Path) -> None:
         assert "finds mirrors that are ahead: shop/EDGE" in result.stdout, result
 
 
+@slow
 async def mirror_is_not_restored_into_another_history(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
@@ -236,6 +245,7 @@ async def mirror_is_not_restored_into_another_history(path: Path) -> None:
         assert await billing.read("MIRROR") == await shop.read("ORDERS")
 
 
+@slow
 async def accounts_of_one_point_fit_together(path: Path) -> None:
     """An idle account keeps its earlier point, while the queue of another works on."""
     async with Servers(path, accounts=ACCOUNTS) as servers:
@@ -262,6 +272,7 @@ async def accounts_of_one_point_fit_together(path: Path) -> None:
         await servers.expect(0, f"restore system --repo r {servers.logins()}")
 
 
+@slow
 async def copy_of_a_bucket_that_was_created_again_is_named(path: Path) -> None:
     async def save_both(night: str, count: int) -> None:
         await shop.wait_for("COPY", (await shop.publish("KV", count))[-1:])

@@ -15,6 +15,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
 )
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 
 VERSIONS = ("2.10.26", "2.15.1")
@@ -43,6 +44,7 @@ async def values(shop: Plain, stream: str) -> list[tuple[str, str]]:
     ]
 
 
+@slow
 async def purged_stream_keeps_its_sequences_and_its_mirror(path: Path) -> None:
     for version in VERSIONS:
         async with shop_servers(path / version, version) as servers:
@@ -220,6 +222,7 @@ async def abort_upload(shop: Plain, backup: Path) -> None:
     assert (await shop.api("STREAM.RESTORE.ORDERS", request))["deliver_subject"]
 
 
+@slow
 async def killed_replacement_keeps_the_newer_messages(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1], nodes=3) as servers:
         shop = await start(servers)

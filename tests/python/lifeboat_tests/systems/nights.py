@@ -10,6 +10,7 @@ from random import Random
 
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fits import SEED, Copy, check_passed, publish_all
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 
 #: What happens to an upstream after the first night. These keep its history.
@@ -138,9 +139,11 @@ async def check(path: Path, version: str) -> None:
         await check_passed(servers, passed)
 
 
+@slow
 async def restores_from_two_nights_agree_with_a_model(path: Path) -> None:
     await check(path, "2.15.1")
 
 
+@slow
 async def restores_from_two_nights_agree_with_that_model_on_2_12(path: Path) -> None:
     await check(path, "2.12.8")

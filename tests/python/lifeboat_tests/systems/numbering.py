@@ -2,9 +2,11 @@
 
 from pathlib import Path
 
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 
 
+@slow
 async def listed_point_of_a_late_account_restores_what_the_list_shows(
     path: Path,
 ) -> None:

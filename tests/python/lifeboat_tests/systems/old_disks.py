@@ -3,6 +3,7 @@
 import shutil
 from pathlib import Path
 
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 
@@ -17,6 +18,7 @@ async def copy_disk(servers: Servers, source: str, target: str) -> Plain:
     return await servers.login("shop")
 
 
+@slow
 async def mirror_that_follows_is_not_replaced_by_another_history(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

@@ -13,6 +13,7 @@ from lifeboat_tests.advice.fixtures import (
     update,
 )
 from lifeboat_tests.systems.endings import Place
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.tallied import attend
@@ -39,6 +40,7 @@ async def purge_after_an_edit_of_the_limits_is_reported(path: Path) -> None:
             assert await place.losses() == ["messages-gone"]
 
 
+@slow
 async def messages_return_that_an_undone_limit_has_evicted(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop, place = await start(servers), Place(servers, is_repository=False)
@@ -78,6 +80,7 @@ async def jobs_that_a_full_queue_drops_are_a_warning(path: Path) -> None:
             assert await place.losses() == []
 
 
+@slow
 async def recovery_from_a_damaged_block_ends(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop, place = await start(servers), Place(servers, is_repository=False)
@@ -120,6 +123,7 @@ async def incident_closes_with_one_consumer_accepted_and_one_restored(
         assert await place.losses() == []
 
 
+@slow
 async def restored_mirror_gets_what_its_durable_consumer_has_passed(path: Path) -> None:
     async def has_acknowledged() -> None:
         info = await shop.api("CONSUMER.INFO.ORDERS.standby")

@@ -7,6 +7,7 @@ from nats.aio.msg import Msg
 
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.limited import ACCOUNT, read_account
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.proxy import Proxy, Request
 from lifeboat_tests.systems.restricted import RestrictedServers
 from lifeboat_tests.systems.servers import Servers
@@ -94,6 +95,7 @@ async def stream_that_no_server_has_started_is_not_given_up(path: Path) -> None:
         await servers.expect(12, f"backup account later {LOGIN}", "ORDERS")
 
 
+@slow
 async def three_nodes_load_a_new_account_before_its_restore(path: Path) -> None:
     """A server that loads it later can delete the files of its first stream."""
 

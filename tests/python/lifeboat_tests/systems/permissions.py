@@ -5,6 +5,7 @@ from pathlib import Path
 
 from lifeboat_tests.paths import ROOT
 from lifeboat_tests.systems.limited import ACCOUNT, read_account
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.proxy import Proxy, Request
 from lifeboat_tests.systems.restricted import RestrictedServers
@@ -58,6 +59,7 @@ async def printed_permissions_suffice(path: Path) -> None:
         await paste_printed_permissions(servers)
 
 
+@slow
 async def printed_permissions_suffice_on_three_nodes(path: Path) -> None:
     async with RestrictedServers(path, nodes=3) as servers:
         await paste_printed_permissions(servers)
@@ -82,6 +84,7 @@ async def named_subject_of_chunks_is_the_one_to_allow(path: Path) -> None:
         await servers.expect(0, restore)
 
 
+@slow
 async def stream_is_kept_if_chunks_reach_no_server(path: Path) -> None:
     async with RestrictedServers(path) as servers:
         servers.mappings = {"$JS.SNAPSHOT.RESTORE.>": "nowhere.>"}
@@ -91,6 +94,7 @@ async def stream_is_kept_if_chunks_reach_no_server(path: Path) -> None:
         assert await read_account(client) == old
 
 
+@slow
 async def subscriber_of_all_requests_prevents_no_replacement(path: Path) -> None:
     async with RestrictedServers(path) as servers:
         client = await start_with_backup(servers)

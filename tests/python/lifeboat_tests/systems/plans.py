@@ -8,6 +8,7 @@ from lifeboat_tests.disasters.run import survive
 from lifeboat_tests.systems.advice import TRIAGE, cases_of, wait_triage
 from lifeboat_tests.systems.fixtures import fill, follow_triage, read_all
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import linux_only, slow
 from lifeboat_tests.systems.relay import add_slow_context
 from lifeboat_tests.systems.servers import Servers
 
@@ -18,22 +19,27 @@ def actions_of(result: Json) -> list[str]:
     return [step["action"] for step in result["steps"]]
 
 
+@slow
 async def lost_region_is_replaced_while_the_other_runs(path: Path) -> None:
     disaster = Disaster.parse("working,working,working,lost,lost,lost")
     operator = await survive(path, disaster, "2.12.8")
     assert "stop-node" not in operator.actions, operator.actions
 
 
+@slow
 async def last_disk_is_copied_beside_an_empty_and_a_lost_server(path: Path) -> None:
     operator = await survive(path, Disaster.parse("working,empty,lost"))
     assert operator.actions[0] == "copy-store", operator.actions
 
 
+@slow
 async def full_server_restarts_without_losing_its_memory(path: Path) -> None:
     operator = await survive(path, Disaster.parse("full"))
     assert operator.actions == ["make-room", "back-up", "restart-node", "restore"]
 
 
+@linux_only
+@slow
 async def full_disk_is_reported_or_not_checked(path: Path) -> None:
     async with Servers(path / "old", accounts=("shop",), version="2.12.8") as servers:
         await fill(servers, has_copies=False)
@@ -51,6 +57,7 @@ async def full_disk_is_reported_or_not_checked(path: Path) -> None:
         assert actions_of(result) == ["make-room", "restart-node", "triage-again"]
 
 
+@slow
 async def account_is_blamed_for_reservations_that_its_servers_reject(
     path: Path,
 ) -> None:
@@ -112,6 +119,7 @@ async def full_account_delays_only_its_own_restores(path: Path) -> None:
         assert await shop.streams() == ["BALLAST"]
 
 
+@slow
 async def unused_stream_is_no_sign_of_empty_servers(path: Path) -> None:
     async with Servers(path, 3, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -124,6 +132,7 @@ async def unused_stream_is_no_sign_of_empty_servers(path: Path) -> None:
         assert "copy-store" not in actions_of(await wait_triage(servers, "", 11))
 
 
+@slow
 async def silence_about_dropped_messages_is_unknown(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -198,6 +207,7 @@ async def late_backup_does_not_undo_a_restore(path: Path) -> None:
         assert await read_all(servers) == before
 
 
+@slow
 async def hundreds_of_lost_streams_fit_a_screen(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()

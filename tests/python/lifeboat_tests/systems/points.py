@@ -15,10 +15,12 @@ from lifeboat_tests.systems.fixtures import (
     read_all,
 )
 from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers
 
 
+@slow
 async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:
     async def wait_point(is_it: Callable[[Json], object]) -> Json:
         assert writer.stdout
@@ -62,6 +64,7 @@ async def continuous_backup_outlasts_the_loss_of_the_system(path: Path) -> None:
         await check_copies_follow(servers)
 
 
+@slow
 async def prune_keeps_what_a_purged_account_needs(path: Path) -> None:
     async with Servers(path) as servers:
         before, repo = await fill(servers, False), f"--repo r {servers.logins()}"
@@ -89,6 +92,7 @@ async def prune_keeps_what_a_purged_account_needs(path: Path) -> None:
             )
 
 
+@slow
 async def old_incidents_cost_no_later_messages(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         payloads = (await fill(servers, has_copies=False))["shop", "ORDERS"]
@@ -108,6 +112,7 @@ async def old_incidents_cost_no_later_messages(path: Path) -> None:
         await servers.expect(0, f"triage --repo r {servers.logins()}")
 
 
+@slow
 async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         before = await fill(servers, has_copies=False)
@@ -123,6 +128,7 @@ async def advised_point_stays_if_the_backup_saves_the_loss(path: Path) -> None:
             assert await read_all(servers) == before
 
 
+@slow
 async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> None:
     async with Servers(path, has_operator=True) as servers:
         before = await fill(servers, has_copies=False)
@@ -140,6 +146,7 @@ async def accounts_keep_their_states_and_names_in_later_points(path: Path) -> No
         await servers.expect(0, push, "JWTs that were added: shop")
 
 
+@slow
 async def logins_avoid_a_stopped_server(path: Path) -> None:
     async with Servers(path, nodes=3) as servers:
         await fill(servers, has_copies=False)
@@ -157,6 +164,7 @@ async def logins_avoid_a_stopped_server(path: Path) -> None:
         await until(probe, 90)
 
 
+@slow
 async def stream_is_replaced_in_an_account_with_one_tier(path: Path) -> None:
     async with Servers(path, 3, has_operator=True, accounts=("shop",)) as servers:
         tier = {"disk_storage": -1, "mem_storage": -1, "streams": -1, "consumer": -1}

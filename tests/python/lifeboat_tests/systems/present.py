@@ -11,6 +11,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
     update,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import KEEP, REPLACE, VERSIONS, put, stored, values
 from lifeboat_tests.systems.plain import Plain, until
 
@@ -54,6 +55,7 @@ async def later_subjects_and_consumers_stay(path: Path) -> None:
         assert await consume(shop, "ORDERS", 6, "refunds") == payloads + newer
 
 
+@slow
 async def current_work_is_not_repeated_on_three_nodes(path: Path) -> None:
     for version in ("2.12.8", VERSIONS[1]):
         async with shop_servers(path / version, version, nodes=3) as servers:
@@ -167,6 +169,7 @@ async def waiting_job_keeps_its_place_before_a_saved_one(path: Path) -> None:
             (path / "b").rename(path / f"b{number}")
 
 
+@slow
 async def counter_gets_its_saved_total_once(path: Path) -> None:
     async with shop_servers(path, VERSIONS[1]) as servers:
         shop = await start(servers)
@@ -206,6 +209,7 @@ async def counter_without_evidence_of_a_loss_stays(path: Path) -> None:
         assert await add(shop, "OPEN.carts", 0) == 1
 
 
+@slow
 async def archive_keeps_what_its_upstream_has_removed(path: Path) -> None:
     links = {"mirror": {"name": "EDGE"}, "sources": [{"name": "EDGE"}]}
     for version in VERSIONS:

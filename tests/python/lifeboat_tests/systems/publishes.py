@@ -11,6 +11,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
     two_domains,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import VERSIONS, put, stored
 from lifeboat_tests.systems.plain import until
 
@@ -87,6 +88,7 @@ async def message_that_would_not_be_stored_is_not_called_published(path: Path) -
         assert await shop.read("JOBS") == ["job"]
 
 
+@slow
 async def messages_reach_only_the_domain_of_their_stream(path: Path) -> None:
     async with two_domains(path, VERSIONS[1]) as domains:
         west, servers = await start(domains.west), domains.east

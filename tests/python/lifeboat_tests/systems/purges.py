@@ -13,6 +13,7 @@ from nats.js.kv import KeyValue
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 
 SEED = int(os.environ.get("SEED", "1"))
@@ -74,6 +75,7 @@ async def create(client: JetStreamContext, number: int, random: Random) -> Bucke
     return Bucket(name, size, limits["history"], flags[0], flags[1], flags[2], own)
 
 
+@slow
 async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
     async def save(directory: str) -> None:
         recipient = os.environ["AGE_KEYS"].split()[0]
@@ -128,6 +130,7 @@ async def triage_and_points_agree_with_a_model_of_purges(path: Path) -> None:
         await judge("--repo e --context shop", buckets)
 
 
+@slow
 async def compaction_during_points_is_no_incident(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -156,6 +159,7 @@ async def compact(client: JetStreamContext, keys: int) -> None:
         await asyncio.sleep(0.002)
 
 
+@slow
 async def newer_backup_in_another_place_hides_no_loss(path: Path) -> None:
     """Directories and repositories are from before a loss, or from after it."""
     async with Servers(path, accounts=("shop",)) as servers:

@@ -10,6 +10,7 @@ from lifeboat_tests.systems.advice import cases_of, unchecked_streams
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.moments import drain, start_with_queue
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.rollbacks import LOGINS
@@ -46,6 +47,7 @@ async def wait_drained(client: Plain, stream: str) -> None:
     await until(probe)
 
 
+@slow
 async def running_source_gets_all_new_jobs_of_a_restored_queue(path: Path) -> None:
     for version in ("2.14.6", "2.15.1"):
         async with Servers(
@@ -59,6 +61,7 @@ async def running_source_gets_all_new_jobs_of_a_restored_queue(path: Path) -> No
             await shop.wait_for("ARCHIVE", jobs + await shop.publish("JOBS", 50))
 
 
+@slow
 async def running_copies_that_must_connect_again_are_named(path: Path) -> None:
     async with Servers(path / "own", accounts=("shop",), version="2.15.1") as servers:
         await servers.start()
@@ -92,6 +95,7 @@ async def running_copies_that_must_connect_again_are_named(path: Path) -> None:
         await shop.wait_for("ARCHIVE", jobs + await shop.publish("JOBS", 50))
 
 
+@slow
 async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
     """The queues are saved with a backlog, and their copies after they have taken it."""
     copies: dict[str, Json] = {
@@ -154,6 +158,7 @@ async def copies_far_ahead_of_their_consumers_follow_again(path: Path) -> None:
         await expect_flow(JOBS + 1)
 
 
+@slow
 async def lost_middle_of_a_chain_costs_no_later_mirror(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
@@ -172,6 +177,7 @@ async def lost_middle_of_a_chain_costs_no_later_mirror(path: Path) -> None:
         assert await billing.read("END") == await shop.read("ORDERS")
 
 
+@slow
 async def queue_that_follows_its_restored_upstream_is_no_harm(path: Path) -> None:
     async with Servers(path, accounts=("shop",), version="2.12.8") as servers:
         shop = await start_with_queue(servers)
@@ -228,6 +234,7 @@ async def wait_empty(client: Plain, queue: str) -> None:
     await until(probe)
 
 
+@slow
 async def replicated_queue_that_ends_with_a_gap_is_known_as_restored(
     path: Path,
 ) -> None:
@@ -258,6 +265,7 @@ async def replicated_queue_that_ends_with_a_gap_is_known_as_restored(
             await shop.publish("JOBS", 1)
 
 
+@slow
 async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) -> None:
     """A worker or a source empties a queue, or a purge does, or a new queue replaces it."""
     fates = ("DONE", "PURGED", "NEW")
@@ -345,6 +353,7 @@ async def restored_queues_are_healthy_only_if_their_jobs_are_done(path: Path) ->
         await expect_cases(["W_DONE", "W_PURGED"], "--backups b")
 
 
+@slow
 async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
     """The backup after the purge has new jobs, or none."""
 
@@ -380,6 +389,7 @@ async def later_work_hides_no_purge_between_two_backups(path: Path) -> None:
         assert unchecked_streams(result, "workers have finished") == set(waiting)
 
 
+@slow
 async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
     """The older server keeps the creation times of what it restores."""
 
@@ -413,6 +423,7 @@ async def purge_counts_until_its_queue_is_restored(path: Path) -> None:
             await check(one, retries)
 
 
+@slow
 async def distant_limit_explains_no_purge_of_a_queue(path: Path) -> None:
     """Each queue has 20 jobs at its backup. Limits evict those of two, and the others are purged."""
     queues: dict[str, Json] = {

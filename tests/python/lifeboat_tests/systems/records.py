@@ -7,9 +7,11 @@ from pathlib import Path
 from lifeboat_tests.systems.advice import TRIAGE, cases_of
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import limits
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 
 
+@slow
 async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:
     async with Servers(path) as servers:
         await fill(servers, has_copies=False)
@@ -35,6 +37,7 @@ async def streams_that_a_backup_lacks_are_missed(path: Path) -> None:
         await servers.expect(0, f"triage {logins} --backups b {dismissed}")
 
 
+@slow
 async def jwt_that_was_rolled_back_is_pushed_again(path: Path) -> None:
     async with Servers(path, has_operator=True, accounts=("shop",)) as servers:
         await fill(servers, has_copies=False)
@@ -58,6 +61,7 @@ async def jwt_that_was_rolled_back_is_pushed_again(path: Path) -> None:
             await servers.expect(0, f"triage --sys-context sys {source}")
 
 
+@slow
 async def restore_waits_until_its_account_has_jetstream(path: Path) -> None:
     """A server that is loading an account responds as if its JWT had no JetStream."""
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from lifeboat_tests.systems.advice import cases_of
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.queues import start_with_worker_and_copy, wait_empty, work
 from lifeboat_tests.systems.servers import Servers, upstream
@@ -53,6 +54,7 @@ async def expect_all_jobs(
         await clients[account].wait_for(copy, jobs[queue])
 
 
+@slow
 async def replaced_copy_costs_no_job_of_an_interest_stream(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         clients = await start_with_full_sources(servers, "interest")
@@ -72,6 +74,7 @@ async def replaced_copy_costs_no_job_of_an_interest_stream(path: Path) -> None:
         await expect_all_jobs(clients, jobs)
 
 
+@slow
 async def unlisted_consumer_of_a_copy_can_have_jobs(path: Path) -> None:
     """Old servers hide that consumer. A worker has received the first job."""
     async with Servers(path, accounts=("shop",), version="2.12.8") as servers:
@@ -85,6 +88,7 @@ async def unlisted_consumer_of_a_copy_can_have_jobs(path: Path) -> None:
         await servers.expect(0, restore)
 
 
+@slow
 async def silent_half_of_a_queue_and_its_copy_is_no_evidence(path: Path) -> None:
     """One queue is on the node that fails, and the copy of the other one."""
 
@@ -118,6 +122,7 @@ async def silent_half_of_a_queue_and_its_copy_is_no_evidence(path: Path) -> None
         await servers.expect(15, resume, "their state could not be read")
 
 
+@slow
 async def copy_is_not_replaced_while_only_it_has_jobs(
     path: Path,
 ) -> None:
@@ -148,6 +153,7 @@ async def copy_is_not_replaced_while_only_it_has_jobs(
         await shop.wait_for("COPY", jobs)
 
 
+@slow
 async def new_life_of_a_copy_keeps_its_jobs(path: Path) -> None:
     """Each copy begins again, empty or from an older backup, and stays below its last sequence."""
 
@@ -187,6 +193,7 @@ async def new_life_of_a_copy_keeps_its_jobs(path: Path) -> None:
             await shop.wait_for("COPY", jobs)
 
 
+@slow
 async def copy_keeps_the_jobs_that_it_takes_after_the_plan(path: Path) -> None:
     """The restore waits for the lock of another one, while a stream gets messages."""
 
@@ -244,6 +251,7 @@ async def older_job_hides_none_that_a_copy_has_taken(path: Path) -> None:
         await shop.wait_for("COPY", jobs)
 
 
+@slow
 async def plan_names_the_jobs_that_wait_for_a_lost_copy(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await start_with_full_sources(servers, "interest")
@@ -258,6 +266,7 @@ async def plan_names_the_jobs_that_wait_for_a_lost_copy(path: Path) -> None:
         await shop.wait_for("OF_NEAR", jobs)
 
 
+@slow
 async def replaced_copy_takes_no_job_of_its_restored_queue(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         clients = await start_with_full_sources(servers, "workqueue")
@@ -275,6 +284,7 @@ async def replaced_copy_takes_no_job_of_its_restored_queue(path: Path) -> None:
         await expect_all_jobs(clients, jobs)
 
 
+@slow
 async def mirror_that_is_ahead_does_not_lengthen_its_queue(path: Path) -> None:
     async def feed(count: int) -> None:
         await shop.wait_for("COPY", await shop.publish("JOBS", count))
@@ -320,6 +330,7 @@ async def restored_mirror_skips_no_job_of_a_new_queue(path: Path) -> None:
         assert await shop.read("COPY") == jobs
 
 
+@slow
 async def purge_behind_a_full_source_is_found(path: Path) -> None:
     async def probe() -> None:
         info = await billing.api("STREAM.INFO.COPY")
@@ -343,6 +354,7 @@ async def purge_behind_a_full_source_is_found(path: Path) -> None:
         await until(lambda: servers.expect(11, triage, loss))
 
 
+@slow
 async def source_of_a_queue_resumes_as_advised(path: Path) -> None:
     async def set_sources(*sources: Json) -> None:
         await shop.api("STREAM.UPDATE.COPY", config | {"sources": list(sources)})

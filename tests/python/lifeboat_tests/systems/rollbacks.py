@@ -16,6 +16,7 @@ from lifeboat_tests.systems.copies import (
 )
 from lifeboat_tests.systems.fixtures import follow_triage
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.servers import Servers, upstream
 
@@ -44,6 +45,7 @@ async def roll_back(servers: Servers, lost: Callable[[], Awaitable[None]]) -> No
     await servers.start()
 
 
+@slow
 async def bucket_with_an_old_value_is_found(path: Path) -> None:
     async def update_and_save() -> None:
         await put(servers, "cold hot hot")
@@ -101,6 +103,7 @@ async def lose_values(path: Path, history: int, lost: str, later: str) -> None:
             assert cases_of(result.json)["shop/KEYS"] != "healthy", (source, result)
 
 
+@slow
 async def value_that_nothing_has_replaced_is_missed(path: Path) -> None:
     busy = "hot " * 6
     await asyncio.gather(
@@ -110,6 +113,7 @@ async def value_that_nothing_has_replaced_is_missed(path: Path) -> None:
     )
 
 
+@slow
 async def values_that_were_not_compared_are_named(path: Path) -> None:
     keys = " ".join(f"k{number}" for number in range(300))
     async with Servers(path, accounts=ACCOUNTS) as servers:
@@ -202,6 +206,7 @@ async def overtake(path: Path, version: str, rounds: int) -> tuple[Json, set[str
         return result, {f"billing/{one}" for one in lacking}
 
 
+@slow
 async def overtaken_copies_are_found_without_an_earlier_backup(path: Path) -> None:
     found = set()
     for version, rounds in (("2.15.1", 1), ("2.15.1", 40), ("2.10.26", 1)):
@@ -212,6 +217,7 @@ async def overtaken_copies_are_found_without_an_earlier_backup(path: Path) -> No
     assert len(found) == len(COPIES), found
 
 
+@slow
 async def source_that_has_copied_twice_is_found(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.15.1") as servers:
         await begin(servers)
@@ -227,6 +233,7 @@ async def source_that_has_copied_twice_is_found(path: Path) -> None:
         )
 
 
+@slow
 async def mirror_that_was_set_back_is_salvaged_and_not_read(path: Path) -> None:
     async def wait_for_end(last: int) -> None:
         async def probe() -> None:
@@ -279,6 +286,7 @@ async def mirror_that_was_set_back_is_salvaged_and_not_read(path: Path) -> None:
         await salvage(12, "mixed")
 
 
+@slow
 async def copies_wait_for_an_upstream_that_is_refused(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS, version="2.12.8") as servers:
         shop, _ = await begin(servers)

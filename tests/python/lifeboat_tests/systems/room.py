@@ -18,6 +18,7 @@ from lifeboat_tests.systems.limited import (
     publish_random,
     read_account,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.proxy import BAD_REQUEST, NO_STORAGE, Proxy, Request
 from lifeboat_tests.systems.servers import Servers
@@ -71,6 +72,7 @@ async def stream_that_does_not_get_its_limit_is_reported(path: Path) -> None:
         assert await read_account(client) == saved
 
 
+@slow
 async def next_restore_sets_the_limit_that_a_killed_one_has_lifted(path: Path) -> None:
     async def kill_before_limit(request: Request) -> Json | None:
         is_update = ".STREAM.UPDATE." in request.subject
@@ -96,6 +98,7 @@ async def next_restore_sets_the_limit_that_a_killed_one_has_lifted(path: Path) -
         assert await read_account(client) == saved
 
 
+@slow
 async def replaced_stream_is_put_back_after_sigterm(path: Path) -> None:
     restores: list[Request] = []
     is_deleted = False
@@ -148,6 +151,7 @@ async def stream_that_could_not_be_put_back_is_not_replaced(path: Path) -> None:
         await servers.expect(0, command)
 
 
+@slow
 async def replacement_with_unknown_room_is_refused(path: Path) -> None:
     async with Servers(path, nodes=3, accounts=(ACCOUNT, "neighbor")) as servers:
         servers.jetstream = {"max_file_store": 4 * MIB}
@@ -209,6 +213,7 @@ async def rejected_stream_is_put_back_in_a_simpler_form(path: Path) -> None:
         assert await client.publish("ORDERS", 1)
 
 
+@slow
 async def accounts_that_share_a_full_store_return(path: Path) -> None:
     async with Servers(path, accounts=("a", "b")) as servers:
         servers.jetstream = {"max_file_store": 4 * MIB}
@@ -224,6 +229,7 @@ async def accounts_that_share_a_full_store_return(path: Path) -> None:
         assert [await read_account(client) for client in clients] == saved
 
 
+@slow
 async def streams_that_fit_a_cluster_in_few_orders_return(path: Path) -> None:
     unit = 128 * KIB
     sizes = {"G": 10, "F": 12, "E": 7, "D": 7, "C": 10, "B": 8, "A": 6}

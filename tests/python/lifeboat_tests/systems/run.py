@@ -1,6 +1,5 @@
 """Runs one case: `python -m lifeboat_tests.systems.run MODULE CASE`.
 
-`tests/systems.rs` lists the cases.
 The variable LIFEBOAT names the binary, and LIFEBOAT_SERVER_VERSION the server.
 """
 

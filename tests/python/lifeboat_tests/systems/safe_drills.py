@@ -12,6 +12,7 @@ from typing import Any
 
 from lifeboat_tests.paths import find_lifeboat
 from lifeboat_tests.server import VERSION, find_server, reserve_port
+from lifeboat_tests.systems.marks import linux_only, slow
 
 PASSED, USAGE, FAILED, INCONCLUSIVE = 0, 2, 10, 11
 ORDERS = 'stream = [{ name = "ORDERS", subjects = ["orders.>"] }]'
@@ -102,6 +103,7 @@ def describe(run: Any) -> str:
     return "\n".join(f"{item['kind']}: {item['text']}" for item in run["findings"])
 
 
+@linux_only
 async def scripts_are_confined(path: Path) -> None:
     place, backup = Workplace(path), path / "backup"
     backup.write_text("real")
@@ -149,6 +151,7 @@ async def crlf_in_a_script_is_named(path: Path) -> None:
     place.run(PASSED)
 
 
+@linux_only
 async def denied_hard_link_is_named(path: Path) -> None:
     (path / "last").mkdir()
     (path / "last/stream").touch()
@@ -157,6 +160,7 @@ async def denied_hard_link_is_named(path: Path) -> None:
     assert f"hard link to {path}/last/stream" in findings, findings
 
 
+@linux_only
 async def scripts_inherit_no_descriptor(path: Path) -> None:
     with (path / "log").open("w") as log:
         place = Workplace(path, descriptors=(log.fileno(),))
@@ -165,6 +169,8 @@ async def scripts_inherit_no_descriptor(path: Path) -> None:
     assert (path / "log").read_text() == ""
 
 
+@linux_only
+@slow
 async def fixed_port_of_an_application_stays_closed(path: Path) -> None:
     (path / "worker.py").write_text(WORKER)
     with ExitStack() as stack:
@@ -183,6 +189,7 @@ async def fixed_port_of_an_application_stays_closed(path: Path) -> None:
         raise AssertionError("the script has connected")
 
 
+@slow
 async def restore_may_destroy_nothing(path: Path) -> None:
     place = Workplace(path)
     steps = [PUBLISH, script(BACK_UP, 'backup = "b"'), *LOSE_DISK]
@@ -199,6 +206,7 @@ async def loss_by_a_second_fault_is_not_blamed_on_the_restore(path: Path) -> Non
     Workplace(path).drill(PASSED, ONE_NODE, steps, f"{AFTER_BACKUP}\nmax_destroyed = 0")
 
 
+@slow
 async def runbook_has_to_be_checked_completely(path: Path) -> None:
     place = Workplace(path)
     create = "lifeboat restore stream $LIFEBOAT_WORK/b/ORDERS --rename IDLE"
@@ -210,6 +218,7 @@ async def runbook_has_to_be_checked_completely(path: Path) -> None:
     place.drill(PASSED, ONE_NODE, steps, f'{AFTER_BACKUP}\nunchecked = ["IDLE"]')
 
 
+@slow
 async def restore_from_one_of_several_backups_is_inconclusive(path: Path) -> None:
     place = Workplace(path)
     steps = [PUBLISH, script(BACK_UP), PUBLISH, script(f"{BACK_UP}-newer")]
@@ -238,6 +247,7 @@ async def restore_from_one_of_several_backups_is_inconclusive(path: Path) -> Non
     assert "whether its newest backup was restored" in report, report
 
 
+@slow
 async def unknown_user_is_inconclusive(path: Path) -> None:
     place = Workplace(path)
     user = '{ user: backup, permissions { publish { deny: "orders.>" } } }'
@@ -320,6 +330,7 @@ async def service_saves_no_secret(path: Path) -> None:
         assert "HOST:PORT" in error and secret not in error, error
 
 
+@slow
 async def exactly_once_needs_the_work(path: Path) -> None:
     place, worker = Workplace(path), f"{sys.executable} worker.py"
     once = ("--delivery", "exactly-once")
@@ -347,6 +358,7 @@ async def missing_server_is_the_only_finding(path: Path) -> None:
     assert len(findings) == 1 and "2.99.0" in findings[0]["text"], findings
 
 
+@slow
 async def wait_replicas_outlasts_a_move(path: Path) -> None:
     tags = json.dumps([["old"]] * 3 + [["new"]] * 3)
     placed = ', replicas = 3, config.placement.tags = ["old"] }]'
@@ -365,6 +377,7 @@ async def wait_replicas_outlasts_a_move(path: Path) -> None:
     assert all(node in line for node in ("n4", "n5", "n6")), line
 
 
+@slow
 async def backlog_of_a_deleted_consumer_has_to_go(path: Path) -> None:
     """Servers up to 2.12.3 keep a backlog of more than 100,000 messages."""
     setup = """cluster.nodes = 1
@@ -388,6 +401,7 @@ idle_consumers = [
     Workplace(path, "2.12.3").drill(PASSED, setup, steps)
 
 
+@slow
 async def changed_creation_time_fails(path: Path) -> None:
     """On 2.14.5, an update saves the time of the last start as the creation time."""
     restart = ['stop = "n1"', 'start = "n1"']
@@ -398,6 +412,7 @@ async def changed_creation_time_fails(path: Path) -> None:
     Workplace(path, "2.15.1").drill(PASSED, ONE_NODE, steps)
 
 
+@slow
 async def consumer_with_two_leaders_fails(path: Path) -> None:
     """On 2.12.5, a node that restarts after an update runs the consumer alone."""
     setup = ORDERS.replace(" }]", ', replicas = 3, consumers = ["billing"] }]')

@@ -12,6 +12,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
 )
 from lifeboat_tests.server import VERSION
+from lifeboat_tests.systems.marks import linux_only, slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 
@@ -117,6 +118,7 @@ async def crashed_disk_is_unchecked_only_with_a_gap(path: Path) -> None:
         await servers.expect(0, "salvage n1 --dry-run --allow outdated-index")
 
 
+@slow
 async def purge_that_left_no_trace_is_unchecked(path: Path) -> None:
     async with shop_servers(path, "2.10.26") as servers:
         await crash_after_a_purge(servers)
@@ -126,6 +128,7 @@ async def purge_that_left_no_trace_is_unchecked(path: Path) -> None:
         assert result.json["streams"][0]["messages"] == 10, result
 
 
+@linux_only
 async def disk_of_a_running_server_is_unchecked(path: Path) -> None:
     async with shop_servers(path, VERSION) as servers:
         await publish_heartbeats(await start(servers))

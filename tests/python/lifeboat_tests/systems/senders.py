@@ -7,6 +7,7 @@ from pathlib import Path
 import nats
 
 from lifeboat_tests.server import Server
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.stories import OLD_VERSION, Writer
@@ -24,6 +25,7 @@ async def purge(servers: Servers, shop: Plain, context: str) -> str:
     return log + "".join(point.read_text() for point in points)
 
 
+@slow
 async def token_is_not_recorded_by_a_backup_with_another_login(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         server = Server(servers, path, "open", OLD_VERSION)

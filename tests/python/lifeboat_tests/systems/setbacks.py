@@ -14,6 +14,7 @@ from lifeboat_tests.systems.families import (
     create_family,
     publish_to_all,
 )
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.terminal import terminal
 
@@ -53,11 +54,13 @@ async def recover_damaged_block(path: Path, *copies: str) -> None:
         assert waiting <= 25, worker
 
 
+@slow
 async def worker_gets_what_it_has_skipped_after_a_damaged_block(path: Path) -> None:
     await recover_damaged_block(path / "alone")
     await recover_damaged_block(path / "copied", "ALL")
 
 
+@slow
 async def recovery_that_is_killed_in_its_upload_continues(path: Path) -> None:
     async def is_empty() -> None:
         """The followers give up on the upload, and start an empty stream."""

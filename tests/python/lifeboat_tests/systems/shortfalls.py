@@ -12,6 +12,7 @@ from lifeboat_tests.advice.fixtures import (
     start,
 )
 from lifeboat_tests.server import VERSION
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.queues import wait_empty
 from lifeboat_tests.systems.restricted import RestrictedServers
@@ -95,6 +96,7 @@ async def start_with_sourcing_queue(servers: Servers) -> Plain:
     return shop
 
 
+@slow
 async def source_that_copies_messages_again_is_incomplete(path: Path) -> None:
     async with shop_servers(path, "2.12.8") as servers:
         shop = await start_with_sourcing_queue(servers)
@@ -107,6 +109,7 @@ async def source_that_copies_messages_again_is_incomplete(path: Path) -> None:
         await servers.expect(12, restore, "may be copied again", "repeated-copies")
 
 
+@slow
 async def source_that_keeps_its_temporary_start_is_incomplete(path: Path) -> None:
     async with shop_servers(path, "2.12.8") as servers:
         shop = await start_with_sourcing_queue(servers)

@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import add_worker, consume, shop_servers, start
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.proxy import Proxy, Request
 from lifeboat_tests.systems.servers import Servers
@@ -49,6 +50,7 @@ async def small_messages_are_sent_in_many_chunks(path: Path) -> None:
         assert await consume(shop, "ORDERS", 2) == waiting
 
 
+@slow
 async def stream_returns_although_each_message_archive_stalls(path: Path) -> None:
     async def stall(request: Request) -> None:
         if request.subject.startswith(CHUNKS) and MESSAGE_ARCHIVE in request.payload:

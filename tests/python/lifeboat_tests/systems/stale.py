@@ -7,6 +7,7 @@ from lifeboat_tests.systems.advice import GAPS, TRIAGE, cases_of
 from lifeboat_tests.systems.copies import ACCOUNTS
 from lifeboat_tests.systems.fixtures import fill, follow_triage
 from lifeboat_tests.systems.jwts import Json, limits
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import until
 from lifeboat_tests.systems.rollbacks import LOGINS, roll_back
 from lifeboat_tests.systems.servers import Servers, upstream
@@ -39,6 +40,7 @@ async def delete_copies(servers: Servers) -> None:
         await (await servers.login(account)).api(f"STREAM.DELETE.{name}")
 
 
+@slow
 async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> None:
     async def expect_harms(directory: str, code: int, harms: int) -> None:
         options = f"{servers.logins()} --exclude shop/ORDERS --dry-run"
@@ -69,6 +71,7 @@ async def copies_do_not_fit_an_upstream_that_has_outgrown_them(path: Path) -> No
         assert await (await servers.login("billing")).streams() == []
 
 
+@slow
 async def lost_copies_are_restored_with_the_logins_of_their_upstreams(
     path: Path,
 ) -> None:
@@ -81,6 +84,7 @@ async def lost_copies_are_restored_with_the_logins_of_their_upstreams(
         await billing.wait_for("MIRROR", await shop.read("ORDERS"))
 
 
+@slow
 async def copies_in_repositories_are_restored_after_their_upstreams(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await start_with_copies(servers)
@@ -98,6 +102,7 @@ async def copies_in_repositories_are_restored_after_their_upstreams(path: Path) 
             await client.wait_for(name, await shop.read("ORDERS"))
 
 
+@slow
 async def mirror_is_not_restored_beyond_its_upstream(path: Path) -> None:
     async with Servers(path, accounts=ACCOUNTS) as servers:
         await servers.start()
@@ -114,6 +119,7 @@ async def mirror_is_not_restored_beyond_its_upstream(path: Path) -> None:
         assert await billing.read("MIRROR") == await shop.read("ORDERS")
 
 
+@slow
 async def source_that_takes_no_messages_is_not_healthy(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         await servers.start()
@@ -132,6 +138,7 @@ async def source_that_takes_no_messages_is_not_healthy(path: Path) -> None:
             )
 
 
+@slow
 async def accounts_without_backups_are_named(path: Path) -> None:
     unsaved = "no backup of theirs was found"
     async with Servers(path, accounts=ACCOUNTS) as servers:
@@ -167,6 +174,7 @@ async def resolver_that_lists_no_jwts_is_named(path: Path) -> None:
             servers.stop()
 
 
+@slow
 async def jwts_of_accounts_without_streams_are_missed(path: Path) -> None:
     async def push(jwt: str) -> None:
         system = await servers.login("sys")
@@ -199,6 +207,7 @@ async def jwts_of_accounts_without_streams_are_missed(path: Path) -> None:
             await servers.expect(0, command, "only older backups have their JWTs: rpc")
 
 
+@slow
 async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None:
     async def wait_triage(options: str, code: int) -> Json:
         async def probe() -> Json:
@@ -241,6 +250,7 @@ async def lost_majority_is_restored_if_the_survivor_is_older(path: Path) -> None
         ), result
 
 
+@slow
 async def lost_copies_follow_a_new_upstream(path: Path) -> None:
     """A source keeps its saved messages. A mirror has no sequences for them."""
     async with Servers(path, accounts=ACCOUNTS) as servers:

@@ -14,6 +14,7 @@ from lifeboat_tests.advice.fixtures import add_worker, consume
 from lifeboat_tests.server import Server, reserve_port
 from lifeboat_tests.systems.jwts import Json
 from lifeboat_tests.systems.limited import ACCOUNT
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.restricted import RestrictedServers
 from lifeboat_tests.systems.servers import Servers
@@ -125,6 +126,7 @@ async def requests_name_their_time_and_user(path: Path) -> None:
         await expect_requests(servers)
 
 
+@slow
 async def requests_of_an_old_cluster_name_their_time_and_user(path: Path) -> None:
     async with Servers(path, 3, accounts=("shop",), version=OLD_VERSION) as servers:
         await expect_requests(servers)
@@ -210,6 +212,7 @@ async def interest_stream_loses_the_backlog_of_a_recreated_consumer(path: Path) 
         assert f"20 messages when its consumer mail was deleted WHEN {BY_SHOP}" in line
 
 
+@slow
 async def retries_on_an_old_server_hide_no_recorded_purge(path: Path) -> None:
     async with Servers(path, accounts=("shop",), version=OLD_VERSION) as servers:
         await servers.start()
@@ -336,6 +339,7 @@ async def messages_that_leave_before_their_consumer_are_lost(path: Path) -> None
             ]
 
 
+@slow
 async def restarts_and_restores_recreate_no_consumer(path: Path) -> None:
     """An old server dates a consumer anew after a restart, an update and a restart."""
     async with Servers(path, accounts=("shop",), version=OLD_VERSION) as servers:
@@ -409,6 +413,7 @@ async def backup_without_the_permission_says_once_what_to_grant(path: Path) -> N
         assert (await writer.stop()).count(AUDIT) == 1
 
 
+@slow
 async def token_of_a_client_is_not_recorded(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         server = Server(servers, path, "single", OLD_VERSION)

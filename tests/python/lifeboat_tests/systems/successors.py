@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 from lifeboat_tests.systems.link import Link, add_context
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.stories import Writer
 
@@ -34,6 +35,7 @@ class BreakableLink(Link):
             client.close()
 
 
+@slow
 async def backup_leaves_a_server_whose_routes_have_closed(path: Path) -> None:
     async with Servers(path, 3, accounts=("shop",)) as servers:
         links = {node: BreakableLink(port) for node, port in servers.routes.items()}

@@ -12,6 +12,7 @@ from pathlib import Path
 from lifeboat_tests.advice.fixtures import add_worker, consume, start
 from lifeboat_tests.systems.applied import APPLY, SAMPLES, answer
 from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain
 from lifeboat_tests.systems.servers import Servers
 from lifeboat_tests.systems.terminal import terminal
@@ -168,6 +169,7 @@ async def figures_equal_the_ledger(path: Path) -> None:
     await check_seed(path, int(os.environ.get("LIFEBOAT_TALLY_SEED", "1")))
 
 
+@slow
 async def figures_equal_the_ledger_after_further_accidents(path: Path) -> None:
     first = int(os.environ.get("LIFEBOAT_TALLY_SEED", "2"))
     for seed in range(first, first + 6, 3):
@@ -207,6 +209,7 @@ async def count_that_differs_from_the_plan_is_an_error(path: Path) -> None:
         assert await shop.read("ORDERS") == payloads
 
 
+@slow
 async def recovery_prints_its_tally_as_json(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
@@ -225,6 +228,7 @@ async def recovery_prints_its_tally_as_json(path: Path) -> None:
         assert (row["stream"], row["came_back"]) == ("shop/ORDERS", 20), row
 
 
+@slow
 async def stream_that_was_republished_is_not_replaced(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)

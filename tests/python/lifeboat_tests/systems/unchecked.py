@@ -5,6 +5,7 @@ from pathlib import Path
 from lifeboat_tests.advice.fixtures import add_worker, consume
 from lifeboat_tests.server import VERSION
 from lifeboat_tests.systems.limited import ACCOUNT
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.plain import Plain, until
 from lifeboat_tests.systems.restricted import RestrictedServers
 
@@ -77,6 +78,7 @@ async def missing_streams_return_without_snapshots_and_updates(path: Path) -> No
         await restore_without_snapshots_and_updates(servers)
 
 
+@slow
 async def replicated_streams_return_without_snapshots_and_updates(path: Path) -> None:
     async with RestrictedServers(path, nodes=3) as servers:
         await restore_without_snapshots_and_updates(servers)

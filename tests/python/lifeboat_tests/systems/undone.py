@@ -11,6 +11,7 @@ from nats.js.kv import KeyValue
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
 from lifeboat_tests.systems.link import add_distant_context
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.newer import KEEP, VERSIONS
 from lifeboat_tests.systems.plain import Plain, until
 
@@ -86,6 +87,7 @@ async def keys_go_back_to_a_time_in_a_repository(path: Path) -> None:
         assert await contents(bucket) == expected
 
 
+@slow
 async def objects_return_whole_and_leave_no_chunks(path: Path) -> None:
     names = ("deleted.pdf", "overwritten.pdf", "torn.pdf", "[kept].pdf")
     saved = {name: os.urandom(3 * CHUNK) for name in names}
@@ -208,6 +210,7 @@ async def key_keeps_its_remaining_time_and_a_rejected_one_is_not_counted(
         assert headers and 3000 < int(headers["Nats-TTL"]) < 3600, headers
 
 
+@slow
 async def schedule_that_has_fired_is_not_published_again(path: Path) -> None:
     async def has_fired() -> None:
         info = await shop.api("STREAM.INFO.PAY", {"subjects_filter": ">"})

@@ -4,6 +4,7 @@ import asyncio
 import json
 from pathlib import Path
 
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.proxy import Proxy
 from lifeboat_tests.systems.servers import Servers
 
@@ -29,6 +30,7 @@ class StaleProxy(Proxy):
         return line + body.ljust(len(frame) - len(line) - 2) + b"\r\n"
 
 
+@slow
 async def stale_lists_of_one_round_delete_no_stream(path: Path) -> None:
     async with Servers(path, nodes=3, accounts=("shop",)) as servers:
         await servers.start()

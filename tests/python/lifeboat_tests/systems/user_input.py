@@ -7,6 +7,7 @@ from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start
 from lifeboat_tests.server import VERSION
+from lifeboat_tests.systems.marks import slow
 from lifeboat_tests.systems.servers import Servers
 
 STREAM = json.dumps({"name": "ORDERS", "subjects": ["orders"]})
@@ -97,6 +98,7 @@ async def drill_check_ends_at_sigterm_while_it_is_busy(path: Path) -> None:
         assert process.returncode == 130
 
 
+@slow
 async def qualification_with_missing_definitions_is_unknown(path: Path) -> None:
     async with Servers(path) as servers:
         page = {"total": 2, "streams": [{"config": json.loads(STREAM)}]}
