@@ -117,7 +117,7 @@ fn read_all(pattern: &str) -> String {
 fn table_names_only_tests_that_exist() {
     let (table, sources) = (
         read_all("tests/advice/README.md"),
-        read_all("tests/**/*.rs") + &read_all("tests/python/lifeboat_tests/systems/**/*.py"),
+        read_all("tests/**/*.rs") + &read_all("tests/python/lifeboat_tests/commands/**/*.py"),
     );
     let cells = table.lines().filter_map(|row| row.split('|').nth(2));
     let names: Vec<_> = cells

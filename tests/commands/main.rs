@@ -1,4 +1,4 @@
-//! Runs each case of `lifeboat_tests.systems` as a test. A Python client is their oracle.
+//! Runs each case of `lifeboat_tests.commands` as a test. A Python client is their oracle.
 
 mod discovery;
 #[expect(dead_code, reason = "the main binary uses the rest")]
@@ -11,7 +11,7 @@ use discovery::{Case, find_cases};
 use libtest_mimic::{Arguments, Trial};
 
 fn main() -> ExitCode {
-    let package = program::root().join("tests/python/lifeboat_tests/systems");
+    let package = program::root().join("tests/python/lifeboat_tests/commands");
     let cases = find_cases(&package);
     assert!(!cases.is_empty(), "{} has no cases", package.display());
     let trials = cases
@@ -24,7 +24,7 @@ fn main() -> ExitCode {
 
 fn trial_of(case: Case) -> Trial {
     let name = format!("commands::{}::{}", case.module.join("::"), case.name);
-    let command = format!("systems.run {} {}", case.module.join("."), case.name);
+    let command = format!("commands.run {} {}", case.module.join("."), case.name);
     let trial = Trial::test(name, move || {
         program::run_python(&command);
         Ok(())

@@ -3,11 +3,11 @@
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import expect_messages, shop_servers, start
-from lifeboat_tests.systems.fixtures import check_copies_follow, fill, read_all
-from lifeboat_tests.systems.jwts import limits
-from lifeboat_tests.systems.links import WithoutDeliveries
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.commands.triage.links import WithoutDeliveries
+from lifeboat_tests.support.fixtures import check_copies_follow, fill, read_all
+from lifeboat_tests.support.jwts import limits
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.servers import Servers
 
 TRIAGE = "triage --sys-context sys --allow no-backups"
 

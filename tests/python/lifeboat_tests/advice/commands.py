@@ -12,10 +12,10 @@ from lifeboat_tests.advice.fixtures import (
     two_domains,
 )
 from lifeboat_tests.advice.shell import expect_accepted, pasted
-from lifeboat_tests.systems.fixtures import fill, read_all
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import until
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.fixtures import fill, read_all
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import until
+from lifeboat_tests.support.servers import Servers
 
 TRIAGE = "lifeboat triage --json --time-limit 1m"
 

@@ -13,9 +13,9 @@ from lifeboat_tests.advice.fixtures import (
     start,
     update,
 )
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.servers import Servers
 
 AUDIT = f"audit {SHOP} --fail-on never"
 

@@ -15,9 +15,9 @@ from lifeboat_tests.advice.fixtures import (
     two_domains,
     update,
 )
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.servers import Servers
 
 REPLACE = f"restore stream b --if-exists replace {SHOP}"
 HARM = f"{REPLACE} --allow harmed-copies"

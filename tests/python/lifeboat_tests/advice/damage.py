@@ -5,8 +5,8 @@ import shutil
 from pathlib import Path
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.servers import Servers
 
 STREAM = "jetstream/shop/streams/ORDERS"
 TRIAGE = "triage --sys-context sys --time-limit 1m --json --allow no-backups"

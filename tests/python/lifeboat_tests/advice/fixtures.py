@@ -10,8 +10,8 @@ from pathlib import Path
 from nats.aio.msg import Msg
 
 from lifeboat_tests.server import reserve_port
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Result, Servers
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.servers import Result, Servers
 
 SHOP = "--context shop"
 

@@ -23,7 +23,7 @@ import nats
 from nats.aio.client import Client
 from nats.errors import Error
 
-from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.support.jwts import Json
 
 TIMEOUT_SECONDS = 5
 NO_RESPONDERS = "503"

@@ -14,9 +14,9 @@ from lifeboat_tests.advice.fixtures import (
 )
 from lifeboat_tests.advice.shell import expect_accepted, pasted
 from lifeboat_tests.paths import ROOT
-from lifeboat_tests.systems.fixtures import fill, read_all
-from lifeboat_tests.systems.plain import until
-from lifeboat_tests.systems.servers import Result, Servers
+from lifeboat_tests.support.fixtures import fill, read_all
+from lifeboat_tests.support.plain import until
+from lifeboat_tests.support.servers import Result, Servers
 
 
 def read_commands(page: str, heading: str = "") -> list[str]:

@@ -15,8 +15,8 @@ from lifeboat_tests.advice.fixtures import (
     start,
     update,
 )
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.servers import Servers
 
 RESTORE = f"restore stream b {SHOP}"
 LATER = "change it after the restore"

@@ -4,7 +4,7 @@ import json
 import shlex
 
 from lifeboat_tests.paths import ROOT
-from lifeboat_tests.systems.servers import Result
+from lifeboat_tests.support.servers import Result
 
 
 def pasted(command: str, **variables: str) -> str:

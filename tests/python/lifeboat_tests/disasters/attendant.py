@@ -17,7 +17,7 @@ from lifeboat_tests.disasters.operator import (
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.transcript import Transcript
 from lifeboat_tests.disasters.witness import Witness
-from lifeboat_tests.systems.terminal import Terminal, terminal
+from lifeboat_tests.support.terminal import Terminal, terminal
 
 # The words of each step that needs a person, with its action.
 MANUAL_STEPS = {

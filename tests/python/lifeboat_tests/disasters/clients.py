@@ -8,8 +8,8 @@ from datetime import datetime
 from nats.aio.msg import Msg
 
 from lifeboat_tests.disasters.ledger import find_ids
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import Plain, until
 
 
 @dataclass(frozen=True)

@@ -7,9 +7,9 @@ import time
 from lifeboat_tests.advice.shell import expect_accepted, pasted
 from lifeboat_tests.disasters.draw import Fate
 from lifeboat_tests.disasters.site import Site
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import until
-from lifeboat_tests.systems.servers import Result
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import until
+from lifeboat_tests.support.servers import Result
 
 HEALTHY, INCOMPLETE, UNREACHABLE = 0, 12, 14
 RECOVERY_SECONDS = 420

@@ -22,7 +22,7 @@ from lifeboat_tests.disasters.remains import Remains
 from lifeboat_tests.disasters.site import Site
 from lifeboat_tests.disasters.table import Bounds, parse_table
 from lifeboat_tests.disasters.workload import ACKNOWLEDGED, is_log
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.support.plain import Plain, until
 
 MIRROR_SECONDS = 60
 # Up to 2.12, a mirror whose upstream has gone back damages its own store.

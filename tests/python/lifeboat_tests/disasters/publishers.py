@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from nats.errors import Error
 
 from lifeboat_tests.disasters.ledger import BUCKET, MIRROR, OBJECTS, Ledger
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.support.plain import Plain
 
 PAUSE_SECONDS = 3
 

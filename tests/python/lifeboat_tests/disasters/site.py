@@ -12,8 +12,8 @@ from lifeboat_tests.disasters.draw import Disaster, Fate
 from lifeboat_tests.disasters.ledger import Ledger
 from lifeboat_tests.disasters.publishers import Publishers
 from lifeboat_tests.server import VERSION, Server, reserve_port
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.servers import Servers
 
 SMALL_STORE, LARGE_STORE = 1_000_000, 1_000_000_000
 # A leader without a quorum steps down within this time.

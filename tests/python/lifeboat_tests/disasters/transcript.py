@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from lifeboat_tests.systems.terminal import QUESTION, Terminal
+from lifeboat_tests.support.terminal import QUESTION, Terminal
 
 POLL_SECONDS = 0.02
 

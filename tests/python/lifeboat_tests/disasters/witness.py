@@ -11,7 +11,7 @@ from datetime import datetime
 from lifeboat_tests.disasters.clients import read_messages
 from lifeboat_tests.disasters.ledger import MIRROR
 from lifeboat_tests.disasters.site import Site
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.support.plain import Plain
 
 READ_SECONDS = 5
 RESTORE = re.compile(r"(\S+ \S+) \[INF\] Starting restore for stream 'shop > (\S+)'")

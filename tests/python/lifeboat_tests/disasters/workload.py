@@ -18,8 +18,8 @@ from lifeboat_tests.disasters.ledger import (
     Entry,
 )
 from lifeboat_tests.disasters.site import Site
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import Plain, until
 
 # Before the backup and again after it, each log gets this many messages, of which
 # each consumer acknowledges this many.

@@ -21,10 +21,10 @@ from enum import Enum
 from pathlib import Path
 
 from lifeboat_tests.server import find_server
-from lifeboat_tests.systems.limited import ACCOUNT, Stream, read_account
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.proxy import BAD_REQUEST, Proxy, Request, rejection
-from lifeboat_tests.systems.restricted import RestrictedServers
+from lifeboat_tests.support.limited import ACCOUNT, Stream, read_account
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.proxy import BAD_REQUEST, Proxy, Request, rejection
+from lifeboat_tests.support.restricted import RestrictedServers
 
 DELETION = "$JS.API.STREAM.DELETE.ORDERS"
 UPDATE = "$JS.API.STREAM.UPDATE.ORDERS"

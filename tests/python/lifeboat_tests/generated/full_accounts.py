@@ -19,8 +19,8 @@ from functools import partial
 from pathlib import Path
 
 from lifeboat_tests.server import VERSION, find_server
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.limited import (
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.limited import (
     ACCOUNT,
     KIB,
     MIB,
@@ -31,9 +31,9 @@ from lifeboat_tests.systems.limited import (
     publish_random,
     read_account,
 )
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.proxy import BAD_REQUEST, NO_STORAGE, Proxy, Request
-from lifeboat_tests.systems.servers import Result
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.proxy import BAD_REQUEST, NO_STORAGE, Proxy, Request
+from lifeboat_tests.support.servers import Result
 
 MESSAGE_BYTES = 24 * KIB
 # The messages of an account take at most this share of its room.

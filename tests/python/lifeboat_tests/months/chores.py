@@ -3,7 +3,7 @@
 import asyncio
 
 from lifeboat_tests.months.shop import SECOND, Shop, in_seconds
-from lifeboat_tests.systems.plain import until
+from lifeboat_tests.support.plain import until
 
 #: The field of each stream that is raised, and by how much. A lowered limit loses data.
 LIMITS = {

@@ -9,8 +9,8 @@ from random import Random
 
 from lifeboat_tests.months import devices
 from lifeboat_tests.months.site import VERSIONS, Site
-from lifeboat_tests.systems.jwts import Json
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.support.jwts import Json
+from lifeboat_tests.support.plain import Plain, until
 
 SECOND = 10**9
 

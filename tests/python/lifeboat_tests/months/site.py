@@ -6,8 +6,8 @@ from pathlib import Path
 import nats
 
 from lifeboat_tests.server import find_server, reserve_port
-from lifeboat_tests.systems.plain import Plain, until
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.plain import Plain, until
+from lifeboat_tests.support.servers import Servers
 
 VERSIONS = ["2.10.26", "2.11.11", "2.12.8", "2.14.6", "2.15.1"]
 

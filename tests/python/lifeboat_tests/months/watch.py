@@ -5,7 +5,7 @@ import re
 import shutil
 
 from lifeboat_tests.months.site import Site
-from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.support.jwts import Json
 
 LOGINS = "--sys-context sys --context shop"
 AUDIT = "audit --fail-on warning --max-lag 100"

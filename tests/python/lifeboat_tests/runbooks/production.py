@@ -14,7 +14,7 @@ from nats.aio.client import Client
 from nats.errors import Error
 
 from lifeboat_tests.server import Server, reserve_port
-from lifeboat_tests.systems.jwts import Json
+from lifeboat_tests.support.jwts import Json
 
 STREAMS: dict[str, Json] = {
     "ORDERS": {"subjects": ["orders.>"], "num_replicas": 3},

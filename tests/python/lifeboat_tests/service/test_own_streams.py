@@ -4,7 +4,7 @@ import lifeboat_nats
 import nats
 
 from lifeboat_tests.service.small_shop import PATIENCE, open_shop
-from lifeboat_tests.systems.plain import Plain, until
+from lifeboat_tests.support.plain import Plain, until
 
 
 async def test_stream_is_changed_saved_and_restored() -> None:

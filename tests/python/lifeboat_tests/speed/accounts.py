@@ -4,7 +4,7 @@ import asyncio
 import os
 from dataclasses import dataclass
 
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.support.plain import Plain
 
 MESSAGE_BYTES = 700
 SUBJECTS = 100

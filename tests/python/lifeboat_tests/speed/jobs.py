@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from lifeboat_tests.speed import accounts
 from lifeboat_tests.speed.accounts import Size, delete_streams, purge_streams
-from lifeboat_tests.systems.plain import Plain
+from lifeboat_tests.support.plain import Plain
 
 MODULES = f"{shlex.quote(sys.executable)} -m lifeboat_tests.speed"
 SAVE_CHUNKS = f"{MODULES}.chunk_mover backup account out LOGIN"

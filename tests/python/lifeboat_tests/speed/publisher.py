@@ -13,8 +13,8 @@ from pathlib import Path
 
 from lifeboat_tests.speed import accounts
 from lifeboat_tests.speed.run import print_row
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.servers import Servers
 
 VERSIONS = ["2.15.1", "2.12.8"]
 MESSAGES = 1_000_000

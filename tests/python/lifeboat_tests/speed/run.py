@@ -17,9 +17,9 @@ from pathlib import Path
 
 from lifeboat_tests.speed.accounts import SIZES, Size
 from lifeboat_tests.speed.jobs import SAVE_CHUNKS, WORKLOADS, Job, Workload
-from lifeboat_tests.systems.link import add_context
-from lifeboat_tests.systems.plain import Plain
-from lifeboat_tests.systems.servers import Servers
+from lifeboat_tests.support.link import add_context
+from lifeboat_tests.support.plain import Plain
+from lifeboat_tests.support.servers import Servers
 
 ROUND_TRIP_SECONDS = 0.02
 NEAR, DISTANT = "", "distant-"
@@ -40,7 +40,7 @@ class Bench:
 
     async def add_link(self) -> None:
         port = self.servers.processes["n1"].port
-        program = f"{shlex.quote(sys.executable)} -m lifeboat_tests.systems.link"
+        program = f"{shlex.quote(sys.executable)} -m lifeboat_tests.support.link"
         link = await self.servers.spawn(f"{program} {port} {ROUND_TRIP_SECONDS}")
         assert link.stdout
         port = int(await link.stdout.readline())

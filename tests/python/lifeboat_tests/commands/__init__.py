@@ -1,0 +1,1 @@
+"""Tests of the commands, one package for each. A plain client is their oracle."""

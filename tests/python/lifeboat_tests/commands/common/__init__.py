@@ -1,0 +1,1 @@
+"""The cases of what all commands share: connections, names and input."""

@@ -1,0 +1,1 @@
+"""The cases of `triage`, except `--apply`."""

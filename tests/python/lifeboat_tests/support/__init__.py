@@ -1,0 +1,1 @@
+"""Servers with accounts, and the clients and proxies that cases use with them."""

@@ -1,1 +1,0 @@
-"""Tests of the commands for all accounts of a system."""
