@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_model::internal::finding::Kind;
 
 /// Why the program exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 use clap::{ArgGroup, Args};
-use lifeboat_archive::internal::model::parse_duration;
+use lifeboat_model::internal::parse_duration;
 
 use super::shared::{dismissal, pattern};
 use super::{Allow, AnyLogins, Names, Output, with_examples};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use lifeboat_archive::internal::model::parse_duration;
+use lifeboat_model::internal::parse_duration;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Conditions, after a comma:

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
-use lifeboat_archive::internal::model::parse_duration;
+use lifeboat_model::internal::parse_duration;
 
 /// Returns a command with only the options that all commands with a connection share.
 pub fn connection_options() -> Command {

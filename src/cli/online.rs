@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use bytesize::ByteSize;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
-use lifeboat_archive::internal::model::{SizeUnits, parse_size};
+use lifeboat_model::internal::{SizeUnits, parse_size};
 
 use super::repair::{DrillBackupArgs, RestoreConsumer, RestoreValues, TallyArgs};
 use super::restore_test::CHECKS;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::error::{ContextKind, ContextValue};
-use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_compare::{Feature, Features};
+use lifeboat_model::internal::did_you_mean;
 
 use super::connect::Connect;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{ArgGroup, Args, ValueEnum};
-use lifeboat_archive::internal::model::parse_duration;
+use lifeboat_model::internal::parse_duration;
 
 use super::{Reports, ServerArgs};
 use crate::service::ServiceDrill;

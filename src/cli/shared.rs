@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser};
-use lifeboat_archive::internal::model::finding::{Allowance, Allowances};
+use lifeboat_model::internal::finding::{Allowance, Allowances};
 
 #[derive(Debug, Args)]
 pub(crate) struct Allow {
@@ -51,7 +51,7 @@ pub(super) fn dismissal(text: &str) -> Result<glob::Pattern, String> {
         .is_some_and(|(year, _)| year.len() == 4 && year.parse::<u16>().is_ok());
     // The machine that took the backup can have another time.
     let latest = time::OffsetDateTime::now_utc() + time::Duration::hours(1);
-    match lifeboat_archive::internal::model::parse_time_ns(time) {
+    match lifeboat_model::internal::parse_time_ns(time) {
         None if is_date => {
             return Err(String::from(
                 "the time after @ needs a date, a time and a zone, such as ORDERS@2026-03-01T02:00:00Z",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgGroup, Args};
-use lifeboat_archive::internal::model::parse_duration;
+use lifeboat_model::internal::parse_duration;
 
 use super::logins::SystemLogin;
 use super::shared::{dismissal, pattern};

@@ -6,10 +6,10 @@ use serde_json::{Map, Value};
 
 use crate::cli::FromRepo;
 use crate::ui;
-use lifeboat_archive::internal::model::continuity::StreamKind;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_engine::internal::jetstream::{Connection, option_words};
+use lifeboat_model::internal::continuity::StreamKind;
 
 /// With these settings, the second stream would read or feed the running ones.
 const LINKS: [&str; 4] = ["mirror", "sources", "republish", "subject_transform"];

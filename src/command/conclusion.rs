@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::internal::model::finding::{Allowances, Finding, Findings, Kind};
+use lifeboat_model::internal::finding::{Allowances, Finding, Findings, Kind};
 use serde_json::{Value, json};
 
 use super::Outcome;

@@ -47,9 +47,9 @@ use crate::cli::{
 };
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::remove_unfinished;
 use lifeboat_engine::internal::backup::BucketKind;
+use lifeboat_model::internal::NameFilter;
 
 type Outcome = Result<Exit, Failure>;
 
@@ -63,7 +63,7 @@ const THREADS_END_WITHIN: Duration = Duration::from_millis(200);
 /// # Errors
 /// If the threads can't be started.
 pub(crate) fn run(cli: Cli) -> io::Result<Exit> {
-    lifeboat_archive::internal::release::set_commit(env!("BUILT_COMMIT"));
+    lifeboat_model::internal::release::set_commit(env!("BUILT_COMMIT"));
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;

@@ -1,6 +1,6 @@
 //! The output that the commands have in common.
 
-use lifeboat_archive::internal::model::finding::{Findings, Kind};
+use lifeboat_model::internal::finding::{Findings, Kind};
 use serde::Serialize;
 use serde_json::Value;
 

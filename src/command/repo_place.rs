@@ -8,7 +8,7 @@ use lifeboat_repository::internal::{
 
 use super::Failure;
 use crate::exit::Exit;
-use lifeboat_archive::internal::model::Origin;
+use lifeboat_model::internal::Origin;
 
 /// The most accounts that an error names.
 const MAX_NAMED: usize = 10;

@@ -16,9 +16,9 @@ use crate::environment::DrillServers;
 use crate::exit::Exit;
 use crate::report::system_point_json;
 use crate::ui;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 pub(super) use exported::{Exported, export_system, work_directory};
 

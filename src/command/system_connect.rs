@@ -5,10 +5,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::{Failure, connect};
 use crate::cli::{Connect, SystemConnect, SystemNames};
 use crate::exit::Exit;
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::LoginSource;
 use lifeboat_engine::internal::jetstream::{ConnectSettings, option_words};
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 impl From<&SystemNames> for SystemFilter {
     fn from(names: &SystemNames) -> Self {

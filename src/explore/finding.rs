@@ -18,7 +18,7 @@ use crate::checker::FindingKind;
 use crate::model::TestResult;
 use crate::scenario::{Catalog, Scenario};
 use crate::spec::Diagnostic;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// What servers log at every start or shutdown, or during every election.
 const USUAL_WARNINGS: [&str; 5] = [

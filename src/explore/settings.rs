@@ -1,8 +1,8 @@
 //! Settings of random drills: limits, retention, consumers, and copies of the stream.
 
 use fastrand::Rng;
-use lifeboat_archive::internal::model::RetentionPolicy;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::RetentionPolicy;
+use lifeboat_model::internal::config::StreamConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

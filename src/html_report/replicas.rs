@@ -63,8 +63,8 @@ fn row(stream: &StreamIndex<'_>, node: &str, replica: &Replica<'_>) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lifeboat_archive::internal::model::{Digest, Fingerprint};
     use lifeboat_check::history::{Event, TimedEvent};
+    use lifeboat_model::internal::{Digest, Fingerprint};
 
     #[test]
     fn marks_replicas_that_were_partly_read() {

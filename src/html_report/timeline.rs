@@ -339,7 +339,7 @@ mod tests {
 
     use super::*;
     use crate::scenario::load;
-    use lifeboat_archive::internal::model::Digest;
+    use lifeboat_model::internal::Digest;
 
     fn at(at_us: u64, event: Event) -> TimedEvent {
         TimedEvent { at_us, event }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// The highest probability that chance explains a credible difference. It is low, because a matrix compares hundreds of
 /// drills, and compares them again after each repetition.

@@ -9,7 +9,7 @@ use super::cell::Cell;
 use super::table::Table;
 use crate::checker::Run;
 use crate::model::TestResult;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Whether a known failure occurred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]

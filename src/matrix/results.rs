@@ -13,8 +13,8 @@ use super::skipped::SkippedDrill;
 use crate::checker::Run;
 use crate::compat::{RUN_RECORD, complete_line_of_matrix};
 use crate::scenario::Source;
-use lifeboat_archive::internal::model::count;
 use lifeboat_check::format::{NEWEST_RESULT, as_result, check_format_up_to};
+use lifeboat_model::internal::count;
 
 /// Name of the file in the directory of a matrix.
 const FILE: &str = "results.jsonl";
@@ -206,7 +206,7 @@ impl Results {
             key,
             about,
             run,
-            lifeboat: Some(lifeboat_archive::internal::release::version()),
+            lifeboat: Some(lifeboat_model::internal::release::version()),
         };
         let write = || {
             let mut text = serde_json::to_string(&as_result(&line))?;

@@ -2,12 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::internal::model::config::{
-    ConfigKind, ConsumerConfig, StreamConfig, config_to_save,
-};
-use lifeboat_archive::internal::model::upstreams;
 use lifeboat_compare::Template;
 use lifeboat_engine::internal::config_files::SavedConfigs;
+use lifeboat_model::internal::config::{ConfigKind, ConsumerConfig, StreamConfig, config_to_save};
+use lifeboat_model::internal::upstreams;
 use serde_json::{Map, Value, json};
 
 use crate::scenario::Stage;

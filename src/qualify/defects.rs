@@ -1,6 +1,6 @@
 //! Finds the known defects that an upgrade brings to the streams of an account, and those that it removes.
 
-use lifeboat_archive::internal::model::upstreams;
+use lifeboat_model::internal::upstreams;
 use semver::{Version, VersionReq};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

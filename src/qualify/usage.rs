@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_compare::Features;
+use lifeboat_model::internal::config::StreamConfig;
 use serde_json::Value;
 
 use super::account::{Account, Config};

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::backup::{defect_lines, result_text, sealed_text, stream_text, verification_json};
 use super::text_table;
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{
     AccountInfo, AccountRecord, AccountReport, VerifyResult,
 };
+use lifeboat_model::internal::count;
 
 /// Formats the verification of an account backup: the result, then each stream. Those with defects come first.
 pub(crate) fn account_verification_text(report: &AccountReport) -> String {

@@ -3,13 +3,13 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use lifeboat_archive::internal::model::accident::{Accident, order};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{self, Allowances, Findings, Topic, topics};
 use lifeboat_engine::internal::audit::{
     Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
     Unchecked, accidents_of, age, coverage, messages_since,
 };
+use lifeboat_model::internal::accident::{Accident, order};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{self, Allowances, Findings, Topic, topics};
 
 /// A finished audit.
 pub(crate) struct AuditView<'a> {

@@ -9,11 +9,9 @@ use serde_json::{Map, Value, json};
 
 use super::printable::printable_in_file;
 use super::{align_right, text_table};
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{BackupInfo, VerifyReport, VerifyResult};
-use lifeboat_archive::internal::{
-    Compression, Defect, Defects, Level, Message, Severity, time_text,
-};
+use lifeboat_archive::internal::{Compression, Defect, Defects, Level, Message, Severity};
+use lifeboat_model::internal::{count, time_text};
 
 /// The number of defects that are shown. `--json` contains more.
 const MAX_DEFECTS: usize = 50;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_compare::{Answer, Comparison, Difference, Rank, Request, Side, Step, Tally};
 use lifeboat_engine::internal::jetstream::quote;
+use lifeboat_model::internal::count;
 use serde_json::{Value, json};
 
 use crate::model::quote_path;

@@ -1,6 +1,6 @@
 //! Formats what has happened to the streams of a repository: its open incidents, and the requests that its points list.
 
-use lifeboat_archive::internal::model::accident::{Accident, Operation, Request, order};
+use lifeboat_model::internal::accident::{Accident, Operation, Request, order};
 use lifeboat_repository::internal::{Identities, Incident, Point};
 use serde_json::{Value, json};
 

@@ -13,7 +13,7 @@ use super::text_table;
 use crate::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
 use crate::model::{TestResult, quote_path};
 use crate::scenario::Source;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// How many reasons for inconclusive runs, and pieces of unfinished work, a summary lists.
 const MAX_LISTED: usize = 5;

@@ -197,7 +197,7 @@ impl RunsOutput {
     pub(crate) fn new(report: RunsReport<'_>) -> Self {
         Self {
             format: NEWEST_RESULT,
-            lifeboat: lifeboat_archive::internal::release::version(),
+            lifeboat: lifeboat_model::internal::release::version(),
             runs: report.runs.iter().map(RunOutput::new).collect(),
             retested: report.retested(),
             skipped: report.skipped.to_vec(),

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use lifeboat_archive::internal::model::accident::tell;
-use lifeboat_archive::internal::model::{count, list_names};
 use lifeboat_engine::internal::backup::{BackupError, Bounds, Change, Forecast};
 use lifeboat_engine::internal::triage::Triage;
 use lifeboat_engine::internal::triage::recovery::{StreamSources, StreamTask, StreamWork};
+use lifeboat_model::internal::accident::tell;
+use lifeboat_model::internal::{count, list_names};
 
 /// The most rows of the table. The last one then has all further streams.
 const MAX_ROWS: usize = 12;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytesize::ByteSize;
 use comfy_table::Table;
-use lifeboat_archive::internal::model::list_first;
+use lifeboat_model::internal::{Sequences, count, list_first};
 use lifeboat_repository::internal::{
     Incident, Point, PruneOptions, PruneSummary, Round, StreamAtPoint, VerifyReport,
 };
@@ -14,10 +14,8 @@ use time::macros::format_description;
 
 use super::events::Events;
 use super::{align_right, text_table};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
 use lifeboat_archive::internal::offline::VerifyResult;
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
 
 /// The number of ranges and of streams that a sentence names.
 const MAX_NAMED: usize = 8;

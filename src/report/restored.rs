@@ -7,12 +7,12 @@ use serde_json::{Map, Value, json};
 
 use super::layout::{Detail, elapsed_text};
 use super::saved::add_counts;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Findings, Kind};
 use lifeboat_engine::internal::backup::{
     AccountPlan, AccountRestoreSummary, Action, BackupError, ExistingStream, RestorePlan,
     RestoreSummary,
 };
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Findings, Kind};
 
 pub(crate) fn restore_json(summary: &RestoreSummary) -> Value {
     json!({

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::tally::{TallyRow, tally_text};
 use crate::model::quote_path;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::{SalvageReport, SalvagedStream, SourceSummary};
 use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::topics;
 
 /// The defects of a source that are shown.
 const SHOWN_DEFECTS: usize = 3;

@@ -4,10 +4,10 @@ use bytesize::ByteSize;
 use serde_json::{Map, Value, json};
 
 use super::layout::elapsed_text;
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{AccountSummary, BackupSummary};
 use lifeboat_engine::internal::config_files::SaveSummary;
+use lifeboat_model::internal::count;
 
 pub(crate) fn backup_json(summary: &BackupSummary) -> Value {
     json!({

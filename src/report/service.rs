@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use comfy_table::{ContentArrangement, Row, Table};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 use serde_json::{Value, json};
 
 use super::json::RunOutput;
@@ -346,7 +346,7 @@ pub(crate) fn json(results: &ServiceResults) -> Value {
         .map(|(drill, obstacle)| json!({ "fault": drill.name(), "reason": obstacle.to_string() }));
     json!({
         "format": FORMAT,
-        "lifeboat": lifeboat_archive::internal::release::version(),
+        "lifeboat": lifeboat_model::internal::release::version(),
         "result": results.result(),
         "work_seen": !results.is_work_unseen(),
         "drills": Vec::from_iter(drills),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::matrix::SkippedDrill;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Returns the end of a line of counts, such as `; 2 drills skipped`, or an empty text.
 pub(crate) fn skipped_count(skipped: &[SkippedDrill]) -> String {

@@ -14,13 +14,13 @@ use super::restored::{
     account_plan_json, account_plan_text, account_restore_json, account_restore_text, errors_json,
 };
 use super::saved::{account_backup_json, account_backup_text};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_archive::internal::offline::{SystemRecord, SystemReport};
 use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_engine::internal::system::{
     JwtAction, SystemPlan, SystemRestoreSummary, SystemSummary,
 };
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::Kind;
 
 fn by_account<'a, T>(
     accounts: impl IntoIterator<Item = (&'a String, T)>,

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
+use lifeboat_model::internal::count;
 
 /// A stream with its count.
 pub(crate) struct TallyRow {

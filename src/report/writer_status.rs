@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use lifeboat_repository::internal::{Repository, Round, SystemRepository, SystemRound};
 
-use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_model::internal::finding::Kind;
 
 /// A backup is healthy while its last round has ended within this time, or within three intervals.
 const HEALTHY_FOR: Duration = Duration::from_secs(60);

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_check::model::{ConsumerRules, is_bucket};
+use lifeboat_model::internal::config::StreamConfig;
 
 use super::description::Service;
 use lifeboat_check::history::{

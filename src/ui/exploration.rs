@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::{clock, status};
 use crate::explore::{Exploration, ExploreListener, Reduction};
 use crate::report::printable;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 const TICK: Duration = Duration::from_millis(120);
 /// The interval between log lines if nothing is drawn.

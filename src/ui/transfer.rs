@@ -14,11 +14,11 @@ use super::{clock, event, json_events_enabled, status};
 use crate::report::elapsed_text;
 use crate::report::printable;
 use crate::restore_test::{RestoreTestListener, StreamTest};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_engine::internal::backup::{
     AccountProgress, BackupError, BackupSummary, Progress, RestoreSummary,
 };
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::Kind;
 
 /// The interval between redraws.
 const TICK: Duration = Duration::from_millis(120);

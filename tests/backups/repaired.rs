@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountProgress, BackupError, BackupOptions, BackupSummary, Progress,
     RestoreSummary, back_up_account, back_up_stream,
 };
+use lifeboat_model::internal::NameFilter;
 use rstest::rstest;
 use serde_json::json;
 use tokio::sync::Notify;

@@ -7,7 +7,7 @@ use rstest::rstest;
 use serde_json::{Value, json};
 
 use crate::support::context::{STREAM, TestContext, edit_json};
-use lifeboat_archive::internal::model::finding::{Findings, Kind};
+use lifeboat_model::internal::finding::{Findings, Kind};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const UPSTREAM: &str = "UPSTREAM";

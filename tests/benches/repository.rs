@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 
 use async_nats::{Client, ConnectOptions};
 use bytes::Bytes;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, delete_stream};
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::Cluster;
+use lifeboat_model::internal::NameFilter;
 use lifeboat_repository::internal::{Recipients, Repository, Writer};
 use lifeboat_wait::pause_for;
 use serde_json::{Value, json};

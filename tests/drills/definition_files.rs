@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_engine::internal::config_files::{SavedConfigs, read};
+use lifeboat_model::internal::finding::Kind;
 use serde_json::{Value, json};
 
 fn read_text(name: &str, text: &str) -> Result<SavedConfigs, String> {

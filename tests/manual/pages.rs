@@ -159,6 +159,7 @@ fn links_between_documents_are_valid() {
         "crates/check/DESIGN.md",
         "crates/drill/DESIGN.md",
         "crates/engine/DESIGN.md",
+        "crates/model/DESIGN.md",
         "crates/repository/DESIGN.md",
         "tests/README.md",
         "tests/benches/README.md",

@@ -1,13 +1,13 @@
-//! The model of `lifeboat_archive::internal::model::effects` predicts what a real server does with each drawn message.
+//! The model of `lifeboat_model::internal::effects` predicts what a real server does with each drawn message.
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::internal::model::effects::{
-    Effect, Envelope, Present, Reception, Rejection, Removal, StreamModel,
-};
-use lifeboat_archive::internal::model::filter_patterns;
 use lifeboat_compare::{Answer, Operation, Player, Request};
 use lifeboat_harness::{Cluster, Runtime, parse_version};
+use lifeboat_model::internal::effects::{
+    Effect, Envelope, Present, Reception, Rejection, Removal, StreamModel,
+};
+use lifeboat_model::internal::filter_patterns;
 use proptest::test_runner::RngSeed;
 use serde_json::json;
 

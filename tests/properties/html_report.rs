@@ -4,11 +4,11 @@
 use std::fs;
 
 use lifeboat::internal::html_report::HtmlReport;
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
 use lifeboat_check::history::{
     AckOutcome, Event, NodeObservation, NodeStatus, Observation, PublishOutcome,
     ReplicaObservation, StepResult, StreamObservation, TimedEvent,
 };
+use lifeboat_model::internal::{Digest, Fingerprint};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

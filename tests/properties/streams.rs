@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 
-use lifeboat_archive::internal::model::{SequencePair, StoredMessage};
 use lifeboat_archive::internal::{
     Archive, ArchiveFormat, Consumer, ConsumerState, Level, Message, Pending, Scan, Severity,
     Stream, StreamMeta, StreamState, write_message_archive, write_tar,
 };
+use lifeboat_model::internal::{SequencePair, StoredMessage};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::Index;

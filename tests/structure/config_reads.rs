@@ -17,7 +17,7 @@ const READS: [&str; 6] = [
 
 /// The views, and the files that read such a name from something else than a stream's configuration.
 const EXCEPTIONS: [&str; 7] = [
-    "crates/archive/src/model/config/views.rs",
+    "crates/model/src/config/views.rs",
     // The states of links, in the response to STREAM.INFO.
     "crates/drill/src/environment/observation/mirror_lag.rs",
     "crates/engine/src/backup/restore/staged_config.rs",

@@ -14,7 +14,7 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 12] = [
+const CRATES: [&str; 13] = [
     "crates/archive",
     "crates/check",
     "crates/compare",
@@ -22,6 +22,7 @@ const CRATES: [&str; 12] = [
     "crates/engine",
     "harness",
     "crates/kubernetes",
+    "crates/model",
     "crates/repository",
     "crates/tls",
     "crates/wait",

@@ -12,7 +12,6 @@ use async_nats::client::RequestErrorKind;
 use async_nats::{Client, ConnectOptions, HeaderMap};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
 use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
 use lifeboat_engine::internal::backup::{
     BackupOptions, BackupSummary, Overrides, RestoreOptions, RestoreSummary, back_up_stream,
@@ -22,6 +21,7 @@ use lifeboat_engine::internal::jetstream::{
     ConnectSettings, Connection, Login, RequestError, StreamState, read_messages,
 };
 use lifeboat_harness::{Cluster, ClusterBuilder, parse_version};
+use lifeboat_model::internal::{ConsumerPosition, StoredMessage};
 use lifeboat_wait::{Probe, until};
 use semver::Version;
 use serde_json::{Value, json};

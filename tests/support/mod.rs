@@ -9,8 +9,8 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
 use lifeboat_archive::internal::{Archive, Consumer, Level};
+use lifeboat_model::internal::{ConsumerPosition, StoredMessage};
 pub(crate) use program::{Called, Lifeboat, entries, root, run_python, run_python_with};
 use serde_json::Value;
 

@@ -6,9 +6,9 @@ use lifeboat::internal::exit::Exit;
 use lifeboat::internal::scenario::{
     FieldDocumentation, StepDocumentation, ValueKind, describe_steps, describe_tables,
 };
-use lifeboat_archive::internal::model::finding::{Topic, topics};
 use lifeboat_check::model::{FindingKind, GUARANTEES, Safety};
 use lifeboat_engine::internal::audit;
+use lifeboat_model::internal::finding::{Topic, topics};
 
 use crate::markdown::{code, table};
 

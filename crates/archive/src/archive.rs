@@ -18,10 +18,10 @@ use super::message::Message;
 use super::message_archive;
 use super::read_callback::{CountingReader, ReadCallback};
 use super::resync::{Resync, SkippingReader};
-use super::sequences::Sequences;
 use super::supplement::Supplement;
 use super::visitor::{Item, VisitResult, VisitStop, Visitor};
 use crate::files;
+use lifeboat_model::internal::Sequences;
 
 /// The archive of one stream. It can be read several times.
 #[derive(Clone)]

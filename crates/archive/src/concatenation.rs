@@ -3,8 +3,8 @@
 use super::archive::{Archive, MessageSource};
 use super::error::{ArchiveError, Result};
 use super::message::Message;
-use super::sequences::Sequences;
 use super::visitor::{VisitResult, VisitStop};
+use lifeboat_model::internal::Sequences;
 
 struct Concatenation(Vec<(Archive, Sequences)>);
 

@@ -8,9 +8,8 @@ use serde_json::{Map, Value};
 
 use super::defect::{Defect, DefectKind};
 use super::error::ArchiveError;
-use super::sequences::Sequences;
-use crate::model::{
-    ConsumerPosition, SequencePair, inactive_threshold, is_durable, is_short_lived,
+use lifeboat_model::internal::{
+    ConsumerPosition, SequencePair, Sequences, inactive_threshold, is_durable, is_short_lived,
 };
 
 /// A consumer in an archive.
@@ -121,7 +120,7 @@ impl Consumer {
 
     /// Whether a consumer without a position starts with new messages, or the last ones.
     pub fn starts_at_end(&self) -> bool {
-        crate::model::starts_at_end(&self.config)
+        lifeboat_model::internal::starts_at_end(&self.config)
     }
 
     /// Whether the consumer has memory storage, even if its stream has file storage.

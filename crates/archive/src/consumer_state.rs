@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use super::consumer::{ConsumerState, Pending};
 use super::cursor::{Cursor, put_uvarint, put_varint};
 use super::defect::{Defect, DefectKind};
-use crate::model::SequencePair;
+use lifeboat_model::internal::SequencePair;
 
 const MAGIC: u8 = 0x16;
 const VERSION_1: u8 = 1;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::message::Message;
-use crate::model::Retention;
-use crate::model::effects::exact_header;
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::effects::exact_header;
 
 /// The header with the time to live of one message (ADR-43).
 pub const TTL_HEADER: &str = "Nats-TTL";

@@ -34,7 +34,7 @@ pub fn intact_messages(
     bytes: Vec<u8>,
     stream: &str,
     format: ArchiveFormat,
-) -> Vec<crate::model::StoredMessage> {
+) -> Vec<lifeboat_model::internal::StoredMessage> {
     let (stream, mut messages) = (Some(stream.to_owned()), Vec::new());
     let archive = Archive::in_memory(bytes).resyncing(Resync { stream, format });
     let _unsupported = archive.walk(&mut |item| {

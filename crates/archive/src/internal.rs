@@ -11,10 +11,9 @@ pub(crate) use super::layout::{ACCOUNT_FILE, CONSUMERS_FILE, METADATA_FILE};
 pub use super::layout::{ArchiveFormat, BackupLayout, MANIFEST_FILE, RECEIVED_FILE, START_FILE};
 pub use super::message_archive::MessageArchiveWriter;
 pub use super::read_callback::ReadCallback;
-pub use super::sequences::Sequences;
 pub use super::stats::MessageTotals;
 pub(crate) use super::stats::Stats;
-pub use super::stream_state::{StreamState, time_text};
+pub use super::stream_state::StreamState;
 pub use super::supplement::Supplement;
 pub use super::visitor::{StreamMeta, VisitResult, VisitStop};
 pub use super::write::{
@@ -31,22 +30,10 @@ pub mod files {
     pub use crate::files::*;
 }
 
-pub mod model {
-    pub use crate::model::internal::*;
-}
-
 pub mod offline {
     pub use crate::offline::internal::*;
 }
 
 pub mod protocol {
     pub use crate::protocol::*;
-}
-
-pub mod release {
-    pub use crate::release::*;
-}
-
-pub mod sequences_as_text {
-    pub use crate::sequences_as_text::*;
 }

@@ -30,16 +30,13 @@ mod layout;
 mod limits;
 mod message;
 mod message_archive;
-pub mod model;
 pub mod offline;
 mod protocol;
 mod read_callback;
-mod release;
 mod resync;
 mod scan;
 mod scanner;
 mod sequences;
-mod sequences_as_text;
 mod stats;
 mod stream_index;
 mod stream_state;
@@ -57,6 +54,11 @@ pub use defect::{Defects, Level};
 pub use error::ArchiveError;
 pub use message::Message;
 pub use scan::Scan;
+
+/// The values that the functions of lifeboat-engine and lifeboat-repository take.
+pub mod model {
+    pub use lifeboat_model::NameFilter;
+}
 
 /// Compiles the code in the README.
 #[cfg(doctest)]

@@ -13,8 +13,7 @@ use super::archive::Archive;
 use super::error::{ArchiveError, Result};
 use super::expiry::Expiry;
 use super::scan::Scan;
-use super::sequences::Sequences;
-use crate::model::{Retention, RetentionPolicy};
+use lifeboat_model::internal::{Retention, RetentionPolicy, Sequences};
 
 /// Maximum number of subjects that are counted, which takes about 500 MiB.
 const MAX_SUBJECTS: usize = 16 << 20;

@@ -6,9 +6,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use memchr::memmem;
 
-pub(super) use crate::model::RECORD_BYTES;
-use crate::model::effects::Envelope;
-use crate::model::{StoredMessage, header_value};
+pub(super) use lifeboat_model::internal::RECORD_BYTES;
+use lifeboat_model::internal::effects::Envelope;
+use lifeboat_model::internal::{StoredMessage, header_value};
 
 /// A message of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

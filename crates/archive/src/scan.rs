@@ -4,10 +4,10 @@ use super::compression::Compression;
 use super::consumer::Consumer;
 use super::defect::Defects;
 use super::layout::ArchiveFormat;
-use super::sequences::Sequences;
 use super::stats::{MessageTotals, Stats};
 use super::stream_state::StreamState;
 use super::visitor::StreamMeta;
+use lifeboat_model::internal::Sequences;
 
 /// The contents and defects of an archive.
 #[derive(Debug, Clone, Default)]

@@ -18,11 +18,12 @@ use super::limits;
 use super::message::Message;
 use super::read_callback::ReadCallback;
 use super::scan::Scan;
-use super::sequences::{SequenceCollector, Sequences};
+use super::sequences::SequenceCollector;
 use super::stats::{MessageTotals, SubjectCounts};
 use super::stream_index::Index;
 use super::stream_state::StreamState;
 use super::visitor::{Item, UnreadPart, VisitResult};
+use lifeboat_model::internal::Sequences;
 
 /// Maximum number of consumers, which are all kept in memory.
 const MAX_CONSUMERS: usize = 100_000;

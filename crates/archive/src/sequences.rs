@@ -1,12 +1,8 @@
-//! Compressed sets of stream sequences. Their size grows with the number of gaps, not with the number of
-//! sequences, and needs at most one bit per sequence.
+//! Collects the sequences of an archive in a set, whose size is limited.
 
-use roaring::RoaringTreemap;
+use lifeboat_model::internal::Sequences;
 
 use super::error::{ArchiveError, Result};
-
-/// A set of stream sequences.
-pub type Sequences = RoaringTreemap;
 
 /// The set stores sequences in chunks. The sequences of a chunk differ only in these lower bits.
 const CHUNK_BITS: u32 = 16;

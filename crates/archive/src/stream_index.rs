@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::sequences::Sequences;
 use super::stats::SubjectCounts;
+use lifeboat_model::internal::Sequences;
 
 pub(crate) const HASH_BYTES: usize = 8;
 

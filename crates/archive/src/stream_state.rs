@@ -1,8 +1,7 @@
 //! The state of a stream as servers write it to `state.json` and `backup.json`.
 
+use lifeboat_model::internal::zero_time;
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
 /// A stream's state (`StreamState` in the server's `store.go`). Missing numbers are read as 0.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,16 +43,4 @@ impl StreamState {
             ..Self::default()
         }
     }
-}
-
-fn zero_time() -> String {
-    String::from("0001-01-01T00:00:00Z")
-}
-
-/// Formats a time in nanoseconds since 1970 as RFC 3339. Without a time, returns Go's zero time.
-pub fn time_text(time_ns: Option<i64>) -> String {
-    time_ns
-        .and_then(|time| OffsetDateTime::from_unix_timestamp_nanos(i128::from(time)).ok())
-        .and_then(|time| time.format(&Rfc3339).ok())
-        .unwrap_or_else(zero_time)
 }

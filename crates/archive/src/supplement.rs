@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use super::error::{ArchiveError, Result};
 use super::message::Message;
-use super::sequences::Sequences;
 use super::stats::MessageTotals;
 use super::visitor::{VisitResult, VisitStop};
+use lifeboat_model::internal::Sequences;
 
 /// Messages to add to an archive: see [`Archive::with_supplement`](crate::Archive::with_supplement). Each takes about 60
 /// bytes of memory.

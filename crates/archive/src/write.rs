@@ -18,9 +18,9 @@ use super::defect::{Defect, Level};
 use super::error::{ArchiveError, Result};
 use super::message::Message;
 use super::message_archive::MessageArchiveWriter;
-use super::sequences::Sequences;
 use super::stream_state::StreamState;
 use super::visitor::StreamMeta;
+use lifeboat_model::internal::Sequences;
 
 /// A stream to write to an archive.
 #[derive(Clone, Copy)]

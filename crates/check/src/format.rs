@@ -60,7 +60,7 @@ pub fn as_result(content: impl Serialize) -> impl Serialize {
     }
     Document {
         format: NEWEST_RESULT,
-        lifeboat: lifeboat_archive::internal::release::version(),
+        lifeboat: lifeboat_model::internal::release::version(),
         content,
     }
 }

@@ -1,7 +1,7 @@
 //! A repeated and shrunk mismatch, and the file in which it is saved.
 
-use lifeboat_archive::internal::model::config::ConfigKind;
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::config::ConfigKind;
+use lifeboat_model::internal::did_you_mean;
 use semver::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

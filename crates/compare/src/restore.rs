@@ -4,8 +4,6 @@ use std::future::pending;
 use std::path::{Path, PathBuf};
 
 use lifeboat_archive::internal::ArchiveFormat;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_archive::internal::offline::{
     AccountFiles, RewriteOptions, SalvageOptions, convert_account, salvage,
 };
@@ -15,6 +13,8 @@ use lifeboat_engine::internal::backup::{
 };
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, StoreArea};
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::Kind;
 use lifeboat_repository::internal::{ExportOptions, Point, Recipients, Repository, Writer};
 use lifeboat_wait::spawn_blocking;
 use tempfile::TempDir;

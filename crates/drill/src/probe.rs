@@ -8,11 +8,11 @@ use lifeboat_wait::{Probe, TimedOut, until};
 use serde_json::{Map, Value};
 
 use crate::model::is_stream_full;
-use lifeboat_archive::internal::model::{Digest, StoredMessage};
 use lifeboat_archive::internal::offline::is_mirror;
 use lifeboat_engine::internal::jetstream::{
     Acknowledgement, Connection, Delivery, OutgoingMessage, PullConsumer, RequestError,
 };
+use lifeboat_model::internal::{Digest, StoredMessage};
 
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an operation may take with all its attempts. The stream may have no leader at first.

@@ -5,10 +5,10 @@ use serde_json::{Map, Value, json};
 
 use crate::jetstream::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
 use lifeboat_archive::internal::Message;
-use lifeboat_archive::internal::model::copy_configs;
-use lifeboat_archive::internal::model::effects::exact_header;
 pub(crate) use lifeboat_archive::internal::offline::short_hash;
 use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
+use lifeboat_model::internal::copy_configs;
+use lifeboat_model::internal::effects::exact_header;
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";

@@ -14,9 +14,8 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use crate::store::Store;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::audit::Confirmation;
+use lifeboat_model::internal::{NameFilter, Sequences};
 
 /// The number of points that are tried until one is undamaged.
 pub(crate) const MAX_DAMAGED: usize = 64;

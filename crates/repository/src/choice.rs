@@ -10,9 +10,9 @@ use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::incident::{Incident, IncidentKind};
 use crate::keys::Identities;
 use crate::point::Point;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
-use lifeboat_archive::internal::model::{NameFilter, count};
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{NameFilter, count};
 
 /// What a point is chosen for. That decides what happens after an incident.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 
 use crate::error::{RepositoryError, Result};
 use crate::store::Store;
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_model::internal::Sequences;
 
 /// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
 /// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message. Version 4 added

@@ -16,13 +16,13 @@ use crate::point::{Point, StreamAtPoint, time_text};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
-use lifeboat_archive::internal::model::{NameFilter, did_you_mean};
 use lifeboat_archive::internal::offline::{
     AccountCounts, AccountRecord, BackupFiles, Manifest, OfflineError, Staging, StreamRecord,
     replace_messages,
 };
-use lifeboat_archive::internal::{Archive, ArchiveError, Sequences};
+use lifeboat_archive::internal::{Archive, ArchiveError};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{NameFilter, Sequences, did_you_mean};
 
 /// The number of streams that are exported at the same time. Only one of them has parts of more than [`SMALL_BYTES`].
 const PARALLEL_STREAMS: usize = 8;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use time::serde::rfc3339;
 use time::{Duration, OffsetDateTime};
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Each held point keeps the messages of all streams, so holds are few and they end.
 const MAX_HOLDS: usize = 8;

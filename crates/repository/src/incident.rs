@@ -8,11 +8,11 @@ use time::serde::rfc3339;
 
 use crate::keys::Identities;
 use crate::requests::StoredRequests;
-use lifeboat_archive::internal::model::accident::{
+use lifeboat_engine::internal::audit::{Extent, RecordedLoss, RecordedMessages, is_same_consumer};
+use lifeboat_model::internal::accident::{
     Accident, Damage, Figure, Operation, Period, Request, attribute, tell,
 };
-use lifeboat_archive::internal::model::count;
-use lifeboat_engine::internal::audit::{Extent, RecordedLoss, RecordedMessages, is_same_consumer};
+use lifeboat_model::internal::count;
 
 /// A stream has lost something. The point before is kept until the incident is closed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,10 +34,7 @@ pub struct Incident {
     #[serde(default)]
     pub lost_messages: u64,
     /// The jobs that it has lost then, unless a consumer had received them that was deleted and created again.
-    #[serde(
-        default,
-        skip_serializing_if = "lifeboat_archive::internal::model::is_zero"
-    )]
+    #[serde(default, skip_serializing_if = "lifeboat_model::internal::is_zero")]
     pub doubtful_messages: u64,
     /// Whether the number of lost messages, or else of doubtful ones, is the whole loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

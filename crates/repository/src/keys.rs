@@ -11,8 +11,8 @@ use age::stream::{StreamReader, StreamWriter};
 use age::{DecryptError, Decryptor, Encryptor, pq, x25519};
 
 use crate::error::{RepositoryError, Result};
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_model::internal::decode_text;
 
 /// The public keys to which a repository is encrypted. Without any, it is not encrypted.
 #[derive(Clone, Default)]

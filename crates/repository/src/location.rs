@@ -15,7 +15,7 @@ use object_store::{
 };
 
 use crate::error::{RepositoryError, Result, describe};
-use lifeboat_archive::internal::model::decode_pem;
+use lifeboat_model::internal::decode_pem;
 
 /// The retries of a request that a later round can repeat: about two seconds of errors, and no timeout.
 const QUICK_RETRIES: (usize, Duration) = (6, Duration::from_secs(30));

@@ -9,9 +9,9 @@ use crate::error::{RepositoryError, Result, run_blocking};
 use crate::keys::Recipients;
 use crate::packed_part::PackedPart;
 use crate::store::{Store, chunks_of};
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::{DigestWriter, sha256};
 use lifeboat_engine::internal::backup::StreamChange;
+use lifeboat_model::internal::Sequences;
 
 pub(crate) const DATA: &str = "data";
 

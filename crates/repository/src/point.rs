@@ -21,10 +21,9 @@ use crate::keys::Identities;
 use crate::part::PartId;
 use crate::requests::StoredRequests;
 use crate::store::Store;
-use lifeboat_archive::internal::model::Origin;
-use lifeboat_archive::internal::model::accident::Request;
-use lifeboat_archive::internal::{Sequences, sequences_as_text};
 use lifeboat_engine::internal::backup::Baseline;
+use lifeboat_model::internal::accident::Request;
+use lifeboat_model::internal::{Origin, Sequences, sequences_as_text};
 
 const DROPPED: &str = "`repo prune` has removed it from this point";
 

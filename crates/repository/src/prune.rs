@@ -23,9 +23,8 @@ use crate::part::{DATA, PartId, directory_of};
 use crate::point::Point;
 use crate::repository::Repository;
 use crate::store::PARALLEL;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{NameFilter, Sequences};
 
 /// The number of objects that are deleted together.
 const BATCH: usize = 1000;

@@ -15,11 +15,11 @@ use crate::part::PartId;
 use crate::point::{Point, StreamAtPoint, Version};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::{
     BackupFiles, OfflineError, SalvageOptions, mark_lost, replace_messages, salvage,
 };
-use lifeboat_archive::internal::{Archive, Level, Sequences};
+use lifeboat_archive::internal::{Archive, Level};
+use lifeboat_model::internal::{NameFilter, Sequences};
 
 /// What the export of a damaged point has met.
 #[derive(Debug, Default)]

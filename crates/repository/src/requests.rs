@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{RepositoryError, Result};
 use crate::keys::{Identities, Recipients};
-use lifeboat_archive::internal::model::accident::Request;
+use lifeboat_model::internal::accident::Request;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]

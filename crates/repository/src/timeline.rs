@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use crate::catalog::{Catalog, MAX_DAMAGED};
 use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::point::{Point, time_text};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// Where a time is among points whose times ascend.
 struct Place {

@@ -10,7 +10,7 @@ use crate::part::{self, PartId};
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// The result of verifying a repository.
 #[derive(Debug, Clone, Default)]

@@ -9,12 +9,12 @@ use crate::command::{Outcome, connect, interruption};
 use crate::report::{account_backup_json, account_backup_text};
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
 use lifeboat_archive::internal::offline::{StreamRecord, read_notes, resumable_path};
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountSummary, BackupError, back_up_account,
 };
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
 
 pub(crate) async fn run(options: BackupAccount) -> Outcome {
     let account = AccountOptions {

@@ -14,10 +14,10 @@ use crate::command::{Failure, Outcome, connect, interruption};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, round_json, round_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Allowances, Findings};
 use lifeboat_engine::internal::backup::AccountOptions;
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::{Allowances, Findings};
 
 pub(crate) async fn run(
     to: &ToRepo,

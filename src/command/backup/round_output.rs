@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::command::Failure;
 use crate::command::report_files::MetricsFile;
 use crate::report::{Target, WriterStatus, writer_as_metrics};
-use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
 
 /// Reports that a single backup has saved no stream, unless a finding already says why.
 pub(super) fn add_no_streams(findings: &mut Findings) {

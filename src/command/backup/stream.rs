@@ -13,9 +13,9 @@ use crate::command::{Outcome, connect};
 use crate::report::{backup_json, backup_text};
 use crate::ui::TransferProgress;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, back_up_stream};
 use lifeboat_engine::internal::jetstream::SnapshotOptions;
+use lifeboat_model::internal::finding::topics;
 
 pub(crate) async fn run(options: BackupStream) -> Outcome {
     let can_draw = start_output(&options.output);

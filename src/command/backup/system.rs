@@ -11,9 +11,9 @@ use crate::command::{Outcome, interruption};
 use crate::report::{system_backup_json, system_backup_text};
 use crate::ui::AccountBars;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::read_notes;
 use lifeboat_engine::internal::system::{SystemOptions, back_up_system};
+use lifeboat_model::internal::finding::topics;
 
 pub(crate) async fn run(arguments: BackupSystem) -> Outcome {
     let (bars, stop) = (

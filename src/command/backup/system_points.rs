@@ -14,8 +14,8 @@ use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome};
 use crate::report::{WriterStatus, system_round_json, system_round_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::system::SystemOptions;
+use lifeboat_model::internal::NameFilter;
 
 pub(super) async fn run(
     arguments: &BackupSystem,

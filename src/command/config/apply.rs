@@ -11,10 +11,10 @@ use crate::command::{Failure, Outcome, connect, exit_of_request};
 use crate::exit::Exit;
 use crate::report::{applied_configs_text, count_steps};
 use crate::ui;
-use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
 use lifeboat_engine::internal::config_files::{
     Action, ApplySummary, ConfigFilesError, Plan, SavedConfigs, Step, apply, read,
 };
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
 
 pub(crate) async fn run(options: ConfigApply) -> Outcome {
     start_output(&options.output);

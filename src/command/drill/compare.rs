@@ -6,11 +6,11 @@ use std::path::Path;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_check::format::check_format_up_to;
 use lifeboat_compare::{Comparison, Difference, SavedDifference, Search, Side, replay};
 use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_harness::KNOWN_VERSIONS;
+use lifeboat_model::internal::decode_text;
 
 use super::init::files::NewDirectory;
 use super::scenarios::find_binary;

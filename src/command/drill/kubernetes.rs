@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_kubernetes::{Context, Guard};
+use lifeboat_model::internal::count;
 
 use crate::cli::DrillRun;
 use crate::command::{Failure, Outcome};

@@ -27,8 +27,8 @@ use crate::matrix::{
 use crate::scenario::Source;
 use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
-use lifeboat_archive::internal::model::count;
 use lifeboat_check::format::with_format;
+use lifeboat_model::internal::count;
 
 /// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.
 const MAX_REPEAT: u16 = 10;

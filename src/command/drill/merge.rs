@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 use super::matrix_files::TrackRecord;
 use super::matrix_output::Destination;

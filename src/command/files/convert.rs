@@ -12,11 +12,11 @@ use crate::command::offline::{read_store_keys, read_stream_config, run_with_prog
 use crate::command::output::{start_output, with_sentences};
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::Findings;
 use lifeboat_archive::internal::offline::{
     AccountFiles, BackupFiles, Manifest, RewriteOptions, convert, convert_account,
 };
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::Findings;
 
 pub(crate) async fn run(options: Convert) -> Outcome {
     start_output(&options.output);

@@ -9,8 +9,8 @@ use crate::command::conclusion::Conclusion;
 use crate::command::drill_backups::refuse_extraction_of_drill;
 use crate::command::offline::{read_store_keys, read_stream_config, run_with_progress};
 use crate::command::output::{start_output, with_sentences};
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{BackupFiles, ExtractOptions, extract};
+use lifeboat_model::internal::count;
 
 pub(crate) async fn run(options: Extract) -> Outcome {
     start_output(&options.output);

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, Topic};
 use lifeboat_archive::internal::offline::{AccountReport, SystemReport, VerifyReport, read_notes};
 use lifeboat_archive::internal::{Defects, Severity};
+use lifeboat_model::internal::finding::{Finding, Findings, Topic};
 
 /// Returns the notes that the backup of a stream, an account or a system has stored.
 pub(super) fn stored_remarks(backup: &Path) -> Findings {

@@ -17,11 +17,11 @@ use crate::report::CollectedBackup;
 use crate::{report, ui};
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::files::is_system_backup;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::offline::{
     AccountFiles, AccountInfo, BackupFiles, OfflineError, SystemFiles, VerifyResult,
     backups_inside, inspect, open_streams, verify_account, verify_system,
 };
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 pub(crate) async fn run(options: Info) -> Outcome {
     start_output(&options.output);

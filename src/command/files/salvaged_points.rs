@@ -14,9 +14,9 @@ use crate::command::repo_source::work_directory;
 use crate::command::saved::is_any_repository;
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::{SalvageReport, Staging};
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::topics;
 
 /// The exported points. They are removed when this is dropped.
 #[derive(Default)]

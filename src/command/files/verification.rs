@@ -1,7 +1,7 @@
 //! Prints what reading a backup has shown, for `verify` and `info`.
 
-use lifeboat_archive::internal::model::finding::{Findings, Kind};
 use lifeboat_archive::internal::offline::VerifyResult;
+use lifeboat_model::internal::finding::{Findings, Kind};
 use serde_json::Value;
 
 use crate::cli::{Allow, Output};

@@ -13,7 +13,7 @@ use crate::exit::Exit;
 use crate::lab::RuntimeDir;
 use crate::report::lab_text;
 use crate::ui::{self, TerminalFrame};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 const DRAW_INTERVAL: Duration = Duration::from_millis(500);
 const PRINT_INTERVAL: Duration = Duration::from_secs(1);

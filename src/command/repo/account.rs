@@ -20,10 +20,10 @@ use crate::exit::Exit;
 use crate::report::{self, Events, Listing};
 use crate::ui::{self, TransferProgress};
 use lifeboat_archive::internal::Level;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Kind, topics};
 use lifeboat_archive::internal::offline::{AccountFiles, VerifyResult, read_notes, verify_account};
 use lifeboat_engine::internal::backup::Progress as _;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::{Kind, topics};
 
 /// The number of points that are read at the same time.
 const PARALLEL: usize = 8;

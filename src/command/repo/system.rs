@@ -23,9 +23,9 @@ use crate::report::{self, Events};
 use crate::ui;
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter, count};
 use lifeboat_archive::internal::offline::{SystemFiles, VerifyResult, read_notes, verify_system};
+use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_model::internal::{NameFilter, SystemFilter, count};
 
 pub(super) async fn list(options: &RepoList) -> Outcome {
     let repository = open_system(&options.location.repo).await?;

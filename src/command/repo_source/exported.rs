@@ -14,9 +14,9 @@ use crate::command::Failure;
 use crate::command::repo_place::{SystemPlace, open_system, read_identities};
 use crate::report::{moments_text, system_point_text};
 use crate::ui;
-use lifeboat_archive::internal::model::finding::Findings;
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::finding::Findings;
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// A backup that keeps running adds a point at least twice in this time.
 const MAX_PAUSE: Duration = Duration::from_secs(600);

@@ -18,9 +18,9 @@ use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;
 use crate::report::{consumer_json, consumer_text};
 use crate::ui::TransferProgress;
-use lifeboat_archive::internal::model::finding::{Kind, topics};
 use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::finding::{Kind, topics};
 
 struct Planned {
     connection: Connection,

@@ -7,11 +7,11 @@ use futures_util::future::BoxFuture;
 use crate::command::replaced_streams::ReplacedStreams;
 use crate::report::recovery_plan::describe_family;
 use crate::ui;
-use lifeboat_archive::internal::model::finding::{Findings, Kind, topics};
 use lifeboat_engine::internal::backup::{
     BackupError, Progress, RecoveryPlan, RecoveryProgress, RequestedRestore, RestorePlan,
     RestoreSummary, path_next_to,
 };
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
 
 pub(super) struct FamilyRestore {
     plan: RecoveryPlan,

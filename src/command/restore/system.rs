@@ -22,7 +22,6 @@ use crate::exit::Exit;
 use crate::report::tally::{TallyRow, with_tally_json, with_tally_text};
 use crate::report::{system_plan_json, system_plan_text, system_restore_json, system_restore_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::offline::{SystemFiles, SystemRecord};
 use lifeboat_engine::internal::backup::{
     AccountRestoreSummary, BackupError, Count, IfExists, MissingPermissions,
@@ -31,6 +30,7 @@ use lifeboat_engine::internal::system::{
     Logins, SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
     restore_system,
 };
+use lifeboat_model::internal::finding::{Findings, topics};
 
 pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     let can_draw = start_output(&arguments.output);

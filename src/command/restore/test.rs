@@ -27,13 +27,13 @@ use crate::restore_test::{
 };
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::internal::files::is_system_backup;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::{AccountFiles, resumable_path};
 use lifeboat_drill::internal::artifacts::RunDirectory;
 use lifeboat_engine::internal::audit::newest_backup;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupError, BackupOptions, back_up_account,
 };
+use lifeboat_model::internal::NameFilter;
 
 /// The backup of a live system, in the directory of the run.
 const BACKUP: &str = "backup";

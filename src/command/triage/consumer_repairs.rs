@@ -8,10 +8,10 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::interrupt::supervise_restore;
 use crate::report::recovery_plan::ConsumerForecast;
-use lifeboat_archive::internal::model::finding::Allowances;
 use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists};
 use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::{LostPosition, StreamTriage};
+use lifeboat_model::internal::finding::Allowances;
 
 pub(super) struct ConsumerRepair {
     pub(super) forecast: ConsumerForecast,

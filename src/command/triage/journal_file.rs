@@ -12,8 +12,8 @@ use crate::command::Failure;
 use crate::command::report_files::temp_file_next_to;
 use crate::exit::Exit;
 use lifeboat_archive::internal::files;
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_engine::internal::triage::recovery::Journal;
+use lifeboat_model::internal::decode_text;
 
 pub(super) const FILE: &str = "lifeboat-recovery.json";
 /// Version 2 added the backups of each stream, and version 3 the state of its repair.

@@ -23,11 +23,11 @@ use crate::exit::Exit;
 use crate::report::recovery::RecoveryReport;
 use crate::report::recovery_plan::PlanReport;
 use crate::ui;
-use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
-use lifeboat_archive::internal::model::{count, list_names};
 use lifeboat_engine::internal::backup::{AccountTally, Change, Count, IfExists, RecoveryProgress};
 use lifeboat_engine::internal::triage::recovery::{RepairState, StreamWork};
 use lifeboat_engine::internal::triage::{StreamTriage, Triage};
+use lifeboat_model::internal::finding::{Finding, Kind, topics};
+use lifeboat_model::internal::{count, list_names};
 use planning::Plan;
 
 pub(super) struct StreamRepairs<'a> {

@@ -1,7 +1,7 @@
 //! Words a changed answer as a sentence that a team can check against its code.
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_compare::{Feature, Features, Improvement, Mismatch, Rank, Regression};
+use lifeboat_model::internal::count;
 use serde_json::Value;
 
 use crate::qualify::{Change, Evidence, Qualification};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use lifeboat_archive::internal::model::{count, list_names};
 use lifeboat_compare::Features;
+use lifeboat_model::internal::{count, list_names};
 use semver::Version;
 use serde::Serialize;
 

@@ -84,7 +84,7 @@ pub(crate) fn json(qualification: &Qualification) -> Value {
     let page = Page::of(qualification);
     let mut document = json!(qualification);
     document["format"] = json!(FORMAT);
-    document["lifeboat"] = json!(lifeboat_archive::internal::release::version());
+    document["lifeboat"] = json!(lifeboat_model::internal::release::version());
     document["result"] = json!(qualification.result());
     for (list, entries) in &page.lists {
         document[list.title().to_lowercase()] = json!(entries);

@@ -1,6 +1,6 @@
 //! What the text, the Markdown and the HTML of a qualification all say.
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 use super::changes::list_features;
 use super::entries::{Entry, Wording};

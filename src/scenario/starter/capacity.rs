@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use lifeboat_archive::internal::model::{SizeUnits, parse_size};
 use lifeboat_harness::{Cluster, ConfigError, MAX_NODES, ServerConfig};
+use lifeboat_model::internal::{SizeUnits, parse_size};
 use serde_json::Value;
 
 use crate::spec::StreamSpec;

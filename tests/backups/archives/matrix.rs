@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::model::SequencePair;
 use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
 use lifeboat_harness::{Cluster, parse_version};
+use lifeboat_model::internal::SequencePair;
 use rstest::rstest;
 use serde_json::Value;
 use tempfile::TempDir;

@@ -2,8 +2,8 @@
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
-use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_archive::internal::{Archive, Consumer, Defect, DefectKind, Level, Scan};
+use lifeboat_model::internal::StoredMessage;
 use semver::Version;
 use serde_json::{Value, json};
 use std::path::Path;

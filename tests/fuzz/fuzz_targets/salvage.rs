@@ -6,11 +6,11 @@ use std::sync::LazyLock;
 
 use libfuzzer_sys::fuzz_target;
 use lifeboat_archive::fuzzing::intact_messages;
-use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_archive::internal::{
-    Archive, ArchiveFormat, Message, MessageArchiveWriter, Sequences, Stream, StreamMeta,
-    StreamState, write_tar,
+    Archive, ArchiveFormat, Message, MessageArchiveWriter, Stream, StreamMeta, StreamState,
+    write_tar,
 };
+use lifeboat_model::internal::{Sequences, StoredMessage};
 
 const MESSAGES: u64 = 40;
 

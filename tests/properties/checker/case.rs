@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 use std::fmt::Debug;
 
-use lifeboat_archive::internal::model::Fingerprint;
 use lifeboat_check::checker::{FindingKind, StreamRules};
 use lifeboat_check::history::{Event, TimedEvent};
+use lifeboat_model::internal::Fingerprint;
 
 use super::sample::{Sample, Stream};
 

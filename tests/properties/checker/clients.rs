@@ -1,11 +1,11 @@
 //! Mutations of what clients saw: responses to publishes, deliveries, positions of consumers, and reads.
 
-use lifeboat_archive::internal::model::{Digest, RetentionPolicy};
 use lifeboat_check::checker::FindingKind::{
     Altered, LostMiddle, LostPrefix, LostSuffix, Position, Redelivered, Reordered, SequenceReused,
     Undelivered, Unexpected, WrongRead,
 };
 use lifeboat_check::history::{AccountFact, AckOutcome, BucketObject, Event, PublishOutcome};
+use lifeboat_model::internal::{Digest, RetentionPolicy};
 
 use super::case::{Case, LOST, Mutation, Verdict, harmful};
 use super::sample::Publish;

@@ -5,12 +5,12 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::model::Fingerprint;
 use lifeboat_check::checker::Rules;
 use lifeboat_check::history::{
     DiskEvent, Event, LossScope, PubAck, PublishOutcome, TimedEvent, read_history,
 };
 use lifeboat_check::model::StreamSource;
+use lifeboat_model::internal::Fingerprint;
 use serde_json::Value;
 
 use crate::properties::recorded::{self, files};

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::internal::model::{Digest, Fingerprint, RetentionPolicy};
 use lifeboat_check::checker::FindingKind::{
     self, Altered, Damaged, Duplicated, MirrorBehind, Reordered, ReplicaCount, ReplicaDivergence,
     ReplicaIncomplete, Unexpected,
 };
 use lifeboat_check::history::{Event, LossScope};
 use lifeboat_check::model::StreamSource;
+use lifeboat_model::internal::{Digest, Fingerprint, RetentionPolicy};
 
 use super::case::{Case, LOST, Mutation, Verdict, harmful};
 

@@ -1,7 +1,7 @@
 //! The properties of the model, over schedules whose truth is known.
 
-use lifeboat_archive::internal::model::StoredMessage;
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::StoredMessage;
+use lifeboat_model::internal::continuity::{
     CopiedContent, Fit, LastCopied, Relation, Sighting, explain, find_other_history, relate,
 };
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::continuity::{
     Counts, End, KeyChanges, Mark, Probe, Rules, Sighting, Worker, wanted,
 };
 

@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use super::super::cursor::Cursor;
 use super::super::defect::{Defect, DefectKind};
 use super::super::message::MAX_SEQUENCE;
-use super::super::sequences::Sequences;
 use super::super::stats::{SubjectCounts, subject_hash};
 use super::super::stream_index::{HASH_BYTES, Index, IndexedBlock};
 use super::hash::HashKey;
+use lifeboat_model::internal::Sequences;
 
 const PLACE: &str = "index.db";
 pub(super) const MAGIC: u8 = 11;

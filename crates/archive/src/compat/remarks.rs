@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::model::finding::{Findings, Topic, topics};
+use lifeboat_model::internal::finding::{Findings, Topic, topics};
 
 /// Begins a note of a manifest about the messages that a consumer receives again.
 pub const REDELIVERY: &str = "after a restore, consumer";

@@ -99,7 +99,8 @@ impl Search {
 mod tests {
     use super::*;
     use crate::resync::Resync;
-    use crate::{Archive, ArchiveFormat, MessageArchiveWriter, Sequences, StreamState};
+    use crate::{Archive, ArchiveFormat, MessageArchiveWriter, StreamState};
+    use lifeboat_model::internal::Sequences;
 
     fn archive(payloads: &[&[u8]], time_ns: i64) -> Vec<u8> {
         let state = StreamState {

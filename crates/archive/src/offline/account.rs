@@ -117,7 +117,7 @@ impl AccountRecord {
             counts_after: counts,
             ended_at: began_at.clone(),
             began_at,
-            lifeboat: crate::release::version(),
+            lifeboat: lifeboat_model::internal::release::version(),
             ..Self::default()
         }
     }

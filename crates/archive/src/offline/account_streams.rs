@@ -9,8 +9,8 @@ use super::account_part::{AccountPart, PART_FILE};
 use super::backup_files::BackupFiles;
 use super::error::{OfflineError, Result};
 use super::unsealed::UNSAVED_STREAM;
-use crate::model::NameFilter;
 use crate::{ACCOUNT_FILE, DefectKind, Defects, is_valid_name};
+use lifeboat_model::internal::NameFilter;
 
 /// The selected streams of an account's backup. Their archives are not read.
 #[derive(Debug, Default)]

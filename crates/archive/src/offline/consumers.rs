@@ -7,9 +7,9 @@ use serde_json::{Map, Value, json};
 
 use super::document::{DocumentError, read_document};
 use super::staging::Staging;
-use crate::model::config::{ConsumerConfig, StreamConfig};
-use crate::model::{SequencePair, count, is_short_lived};
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
+use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
+use lifeboat_model::internal::{SequencePair, count, is_short_lived};
 
 /// The newest version of the file. Version 1 is a list. Version 2 is an object, and added [`SaveReason::Advanced`].
 const VERSION: u32 = 2;

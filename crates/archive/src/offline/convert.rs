@@ -12,7 +12,8 @@ use super::error::{OfflineError, Result};
 use super::manifest::{Manifest, SourceArchive};
 use super::rewrite_source::{RewriteOptions, RewriteSource};
 use super::staging::Staging;
-use crate::{BackupLayout, Level, ReadCallback, Scan, time_text};
+use crate::{BackupLayout, Level, ReadCallback, Scan};
+use lifeboat_model::internal::time_text;
 
 /// Converts a backup into a new directory, in the layout of the `nats` CLI, and returns its manifest.
 ///

@@ -17,8 +17,8 @@ use super::rewrite_source::{RewriteOptions, RewriteSource};
 use super::source_resumption::SourceResumption;
 use super::staging::Staging;
 use super::{store_check, store_in_use};
-use crate::model::config::StreamConfig;
 use crate::{Archive, ArchiveFormat, Level, ReadCallback, copy_blocks, write_directory};
+use lifeboat_model::internal::config::StreamConfig;
 
 /// Options for [`extract`].
 #[derive(Debug, Clone)]

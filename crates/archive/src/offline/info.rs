@@ -9,11 +9,11 @@ use serde_json::{Map, Value};
 use super::assessment::assess;
 use super::backup_files::BackupFiles;
 use super::error::Result;
-use crate::model::filter_subjects;
 use crate::{
     ArchiveFormat, Compression, Consumer, Level, Message, MessageTotals, ReadCallback, Scan,
     Severity,
 };
+use lifeboat_model::internal::filter_subjects;
 
 /// Maximum number of subjects that are counted separately.
 const MAX_SUBJECTS: usize = 1_000_000;

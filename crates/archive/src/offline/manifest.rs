@@ -10,8 +10,8 @@ use super::digest::sha256;
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::{Staging, replace_json};
-use crate::model::{ConsumerPosition, Origin, is_zero};
-use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, Sequences, compat, files};
+use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
+use lifeboat_model::internal::{ConsumerPosition, Origin, Sequences, is_zero};
 
 /// The manifest version that we write. Version 2 added the notes, 3 the account, 4 `drill`, and 5 the creation times of consumers.
 const VERSION: u32 = 5;
@@ -165,7 +165,7 @@ impl Manifest {
             first_sequence: scan.first_sequence(),
             last_sequence: scan.last_sequence,
             consumers: scan.consumers.iter().map(Consumer::position).collect(),
-            lifeboat: crate::release::version(),
+            lifeboat: lifeboat_model::internal::release::version(),
             ..Self::default()
         }
     }

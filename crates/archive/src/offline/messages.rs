@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use super::assessment::assess;
 use super::backup_files::BackupFiles;
 use super::error::Result;
-use crate::model::SubjectPattern;
 use crate::{ArchiveError, ArchiveFormat, Level, Message, ReadCallback, VisitStop};
+use lifeboat_model::internal::SubjectPattern;
 
 /// Selects messages. The default selects all.
 #[derive(Debug, Clone)]

@@ -11,7 +11,7 @@ use super::edit::Edit;
 use super::manifest::{BackupMethod, Manifest};
 use super::of_drill::find_backup_of_drill;
 use super::system_files::SystemFiles;
-use crate::model::{Origin, Retention, count};
+use lifeboat_model::internal::{Origin, Retention, count};
 
 impl BackupFiles {
     /// Returns the notes of the backup, in sentences. A backup without a manifest has one only if it was edited.
@@ -43,8 +43,8 @@ impl BackupFiles {
     }
 
     /// Returns the sequences that a salvage has found in no source intact, without an unknown end.
-    pub fn damaged_sequences(&self) -> crate::Sequences {
-        let mut damaged = crate::Sequences::new();
+    pub fn damaged_sequences(&self) -> lifeboat_model::internal::Sequences {
+        let mut damaged = lifeboat_model::internal::Sequences::new();
         if let Some(manifest) = &self.manifest
             && let Some(record) = &manifest.salvage
         {

@@ -17,10 +17,9 @@ use super::resumption::describe_repeated_deliveries;
 use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
 use super::staging::{Staging, is_transient};
 use crate::compat::remarks::is_about_redelivery;
-use crate::model::config::StreamConfig;
-use crate::{
-    Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan, Sequences, time_text,
-};
+use crate::{Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Sequences, time_text};
 
 /// Writes a backup with the configuration, the consumers and the last sequence of a sealed one, and the `live` messages of
 /// another archive. The same arguments give the same files. The result is not read again.

@@ -22,10 +22,10 @@
 use serde_json::{Map, Value};
 
 use super::consumers::{SavedConsumer, resolve_consumers};
-use crate::model::{
-    Retention, RetentionPolicy, SubjectPattern, SubjectTree, count, filter_subjects,
+use crate::{Archive, Consumer, Pending, Result, Scan};
+use lifeboat_model::internal::{
+    Retention, RetentionPolicy, Sequences, SubjectPattern, SubjectTree, count, filter_subjects,
 };
-use crate::{Archive, Consumer, Pending, Result, Scan, Sequences};
 
 /// The consumers of a backup, with the states that repeat the fewest deliveries and skip none.
 #[derive(Debug, Clone)]

@@ -16,9 +16,9 @@ use super::backup_files::BackupFiles;
 use super::error::Result;
 use super::source_positions::{SOURCES_FILE, SourcePositions};
 use crate::block_archive::SOURCE_INDEX_KEY;
-use crate::model::config::{StreamConfig, sources_mut};
-use crate::model::count;
 use crate::{Message, Scan};
+use lifeboat_model::internal::config::{StreamConfig, sources_mut};
+use lifeboat_model::internal::count;
 
 /// What a restore changes so that a stream continues to copy its sources where the original was.
 #[derive(Debug, Clone, Default)]

@@ -8,9 +8,9 @@ use serde_json::{Map, Value};
 use super::error::{OfflineError, Result};
 use crate::block_archive::config_path;
 use crate::files;
-use crate::model::SubjectPattern;
-use crate::model::config::StreamConfig;
 use crate::{METADATA_FILE, StreamMeta};
+use lifeboat_model::internal::SubjectPattern;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// Checks that the directory belongs to a standalone server, and returns the directory with its accounts.
 pub(super) fn check_store(data: &Path, account: &str, new_account: bool) -> Result<PathBuf> {

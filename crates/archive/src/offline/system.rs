@@ -11,7 +11,7 @@ use super::error::{OfflineError, Result};
 use super::staging::replace_json;
 use crate::compat::remarks::AccountMention;
 use crate::layout::SYSTEM_FILE;
-use crate::model::Origin;
+use lifeboat_model::internal::Origin;
 
 const VERSION: u32 = 1;
 /// The most characters of an account's name in that of its directory.

@@ -7,9 +7,9 @@ use serde_json::{Map, Value};
 
 use super::account::AccountFiles;
 use super::backup_files::BackupFiles;
-use crate::model::config::StreamConfig;
-use crate::model::{Retention, RetentionPolicy, count, parse_time_ns};
 use crate::{ArchiveFormat, BackupLayout, Consumer, Scan, StreamState};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Retention, RetentionPolicy, count, parse_time_ns};
 
 /// How long after its start a backup may reach the oldest messages.
 const START_NS: i64 = 60_000_000_000;

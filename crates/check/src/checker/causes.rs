@@ -8,8 +8,8 @@ use super::index::Config;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Event, Lookup, OBSERVED};
 use crate::model::TestResult;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// What a stream shows after it has lost messages.
 pub(super) const LOSSES: [FindingKind; 5] = [

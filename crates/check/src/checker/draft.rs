@@ -2,7 +2,7 @@
 
 use super::finding::{CheckReport, Finding, FindingKind, Metrics, Part};
 use crate::model::TestResult;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// A report while the checks run.
 #[derive(Debug, Default)]

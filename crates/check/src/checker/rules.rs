@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::history::LossScope;
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::Retention;
+use lifeboat_model::internal::Retention;
 
 /// The expectations of a scenario.
 #[derive(Debug, Clone)]

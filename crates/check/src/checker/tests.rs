@@ -13,7 +13,7 @@ use crate::history::{
 };
 use crate::model::StreamSource;
 use crate::model::TestResult;
-use lifeboat_archive::internal::model::{
+use lifeboat_model::internal::{
     ConsumerPosition, Digest, Fingerprint, Retention, RetentionPolicy, SequencePair,
 };
 use std::time::Duration;

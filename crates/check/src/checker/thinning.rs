@@ -15,7 +15,7 @@ use crate::history::{
     AccountFact, AckOutcome, Event, LossScope, OutsideOperation, ProbeOutcome, PubAck,
     PublishOutcome, TimedEvent, number_of,
 };
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_model::internal::{Digest, Fingerprint};
 
 /// One acknowledgement in this time is kept. So shorter write outages are rounded up to it.
 const SAMPLE_US: u64 = 10_000;

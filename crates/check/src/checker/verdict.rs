@@ -20,7 +20,7 @@ use super::{apps, causes, checks, coverage, delivery, metrics};
 use crate::compat::remarks::step_failure;
 use crate::history::{Event, LossScope, StepResult, TimedEvent};
 use crate::model::{Safety, TestResult};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// The fields of a [`Run`](super::Run) that follow from its history.
 #[derive(Debug)]

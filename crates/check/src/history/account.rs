@@ -7,7 +7,7 @@ use super::cluster::ClusterState;
 use super::command::CommandRecord;
 use super::outcome::PubAck;
 use super::service::ServiceFact;
-use lifeboat_archive::internal::model::{ConsumerPosition, Fingerprint};
+use lifeboat_model::internal::{ConsumerPosition, Fingerprint};
 
 /// A fact about the streams and consumers of the account.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

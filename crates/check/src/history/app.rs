@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::command::Denial;
 use super::instance::{DependencyCall, InstanceEvent};
 use super::outcome::PublishOutcome;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// Why a publish of an application is rejected if no stream receives it.
 pub const NO_RESPONDERS: &str = "no responders";

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// The value of a key in a key-value bucket, as a client reads it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::app::AppRemoval;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// An event of conditional publishes, atomic batches or workers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use super::disk::DiskEvent;
 use super::observation::Observation;
 use super::outcome::{AckOutcome, PublishOutcome, StepResult};
 use super::outside::OutsideOperation;
-use lifeboat_archive::internal::model::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_model::internal::{ConsumerPosition, Digest, Fingerprint};
 
 /// The name of the backup that stands for the standby of a stream. Scenarios can't use it.
 pub const STANDBY: &str = "(standby)";

@@ -9,7 +9,7 @@ use super::event::Event;
 use super::outcome::{AckOutcome, PubAck, PublishOutcome};
 use super::timed_event::TimedEvent;
 use super::wire::{Input, put_difference, put_number, put_text};
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_model::internal::{Digest, Fingerprint};
 
 /// How many numbers may be missing before that of a publish. It limits the memory that a damaged file can claim.
 const MAX_GAP: usize = 64;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::app::AppConsumer;
 use super::instance::{DependencyUse, ReachedCall};
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// The application with which the step `send` publishes. The name of an `[[app]]` can't have a space.
 pub const SENDER: &str = "order sender";

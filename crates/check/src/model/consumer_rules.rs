@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::routing::matches;
-use lifeboat_archive::internal::model::filter_subjects;
+use lifeboat_model::internal::filter_subjects;
 
 /// A drill does not wait for redeliveries that take longer.
 const LONGEST_REDELIVERY: Duration = Duration::from_secs(40);

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::stream_id::StreamId;
-use lifeboat_archive::internal::model::{SubjectPattern, upstream_configs};
+use lifeboat_model::internal::{SubjectPattern, upstream_configs};
 
 /// Whether a subject matches a pattern.
 pub fn matches(pattern: &str, subject: &str) -> bool {

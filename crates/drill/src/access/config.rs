@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::SubjectPattern;
 use lifeboat_harness::ConfigError;
 use lifeboat_harness::internal::read_config;
+use lifeboat_model::internal::SubjectPattern;
 use serde_json::Value;
 
 use crate::history::Bar;

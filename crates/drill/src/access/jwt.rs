@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use lifeboat_archive::internal::files::read_settings;
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_model::internal::decode_text;
 use serde_json::{Map, Value, json};
 
 use super::config::bar_of_types;

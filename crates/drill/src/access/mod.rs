@@ -11,10 +11,10 @@ mod secrets;
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_engine::internal::jetstream::Jwt;
 use lifeboat_harness::internal::ExtraUser;
 use lifeboat_harness::{ConfigError, Credentials};
+use lifeboat_model::internal::did_you_mean;
 
 use crate::history::Bar;
 pub(crate) use certificates::Certificates;

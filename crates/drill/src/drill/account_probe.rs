@@ -16,9 +16,9 @@ use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::Digest;
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_engine::internal::jetstream::{Connection, Delivery};
+use lifeboat_model::internal::Digest;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// How long replicas get to store a probe message and its acknowledgement, so that the servers stop while they are idle.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(2);

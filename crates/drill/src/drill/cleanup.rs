@@ -9,7 +9,7 @@ use crate::environment::{DrillContext, leader_state};
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// How long a replica may keep messages that all consumers have acknowledged. Servers remove those that they missed every
 /// 120 to 150 seconds (`defaultCheckInterestStateT` in their `stream.go`).

@@ -11,8 +11,8 @@ use super::final_read::{PATIENCE, PATIENCE_AFTER_FAILURE};
 use crate::environment::{ANSWER_WITHIN, DrillContext, is_caught_up, is_on_no_server};
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
-use lifeboat_archive::internal::model::ConsumerPosition;
 use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_model::internal::ConsumerPosition;
 
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,
 /// every 150 seconds.

@@ -14,7 +14,7 @@ use crate::environment::{
 };
 use crate::history::{AccountFact, Event};
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.

@@ -21,7 +21,7 @@ use crate::environment::{DrillContext, DrillSettings, Guests, ProgressListener, 
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
 use crate::spec::{AppSpec, Diagnostic, NodeSelector, StreamSpec};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// The steps after which nothing shows what a stream had.
 const REMOVING_STEPS: [&str; 3] = ["purge", "delete_messages", "delete_stream"];

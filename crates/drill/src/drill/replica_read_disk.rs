@@ -16,8 +16,8 @@ use super::final_read::SettledStream;
 use crate::environment::{DrillContext, store_keys};
 use crate::history::Event;
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::{Digest, Fingerprint, Retention};
 use lifeboat_archive::internal::{Archive, Expiry, Level, Scan, StoreKeys};
+use lifeboat_model::internal::{Digest, Fingerprint, Retention};
 
 /// What the files of a replica show.
 #[derive(Default)]

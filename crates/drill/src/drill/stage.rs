@@ -23,7 +23,7 @@ use crate::environment::{
 use crate::history::{Event, HistoryWriter};
 use crate::scenario::{Scenario, Source};
 use crate::spec::Setup;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// What happens after a server was found to hang.
 #[derive(Clone, Copy, PartialEq, Eq)]

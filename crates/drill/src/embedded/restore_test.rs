@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::Overrides;
 use lifeboat_harness::ServerConfig;
+use lifeboat_model::internal::NameFilter;
 
 use super::error::{ErrorKind, Result};
 use super::options::{Options, option_setters};

@@ -10,11 +10,11 @@ use time::OffsetDateTime;
 use tokio::task::JoinSet;
 
 use super::step_error::{Outcome, failed, not_run};
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupOptions, BackupSummary, StreamBackup,
 };
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::NameFilter;
 
 /// The number of streams that are read in parallel.
 const JOBS: usize = 4;

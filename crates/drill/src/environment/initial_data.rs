@@ -12,12 +12,12 @@ use super::context::DrillContext;
 use crate::history::{AccountFact, Event, HistoryWriter};
 use crate::spec::StreamSpec;
 use lifeboat_archive::internal::Level;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Allowances, topics};
 use lifeboat_archive::internal::offline::{BackupFiles, MessageFilter, assess, read_messages};
 use lifeboat_engine::internal::backup::{Overrides, RestoreOptions, restore_stream};
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Allowances, topics};
 
 /// The most messages of one backup. Checkers keep the whole history in memory.
 const MAX_MESSAGES: u64 = 1_000_000;

@@ -15,7 +15,7 @@ use crate::history::{
     STANDBY, StepResult,
 };
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 type Config = Map<String, Value>;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_engine::internal::jetstream::ConsumerInfo;
+use lifeboat_model::internal::count;
 
 use super::redeliveries::PoisonedMessages;
 use crate::history::AppConsumer;

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use lifeboat_archive::internal::model::copy_configs;
 use lifeboat_archive::internal::offline::{ImportedStream, SystemRecord, short_hash};
+use lifeboat_model::internal::copy_configs;
 
 /// An account that the temporary cluster gets.
 #[derive(Debug)]

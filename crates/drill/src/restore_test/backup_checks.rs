@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 use super::backup_input::{BackupInput, StreamInput};
 use super::check::{Check, CheckName};
 use super::settings::Policy;
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::{Defect, Severity};
+use lifeboat_model::internal::count;
 
 /// The most defects that a check lists. `lifeboat verify` lists all.
 const MAX_DEFECTS: usize = 3;

@@ -14,12 +14,12 @@ use time::format_description::well_known::Rfc3339;
 
 use super::account::{AccountInput, Link, links};
 use super::error::RestoreTestError;
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::{
     AccountFiles, AccountStreams, BackupFiles, OfflineError, SystemFiles,
 };
 use lifeboat_archive::internal::{ArchiveFormat, Defects, files};
 use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 #[derive(Debug)]
 pub struct BackupInput {

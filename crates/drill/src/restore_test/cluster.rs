@@ -15,10 +15,10 @@ use super::error::RestoreTestError;
 use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::offline::is_mirror;
 use lifeboat_engine::internal::backup::{BackupError, RestoreSeries, StreamBackup, TargetAccount};
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
+use lifeboat_model::internal::config::StreamConfig;
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and
 /// this machine may not have. Servers only count reservations, so the limit can exceed the disk and the memory.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::backup_input::BackupInput;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::NameFilter;
 
 /// How long the live system may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);

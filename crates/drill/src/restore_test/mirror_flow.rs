@@ -12,11 +12,11 @@ use serde_json::{Map, Value};
 use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
-use lifeboat_archive::internal::model::StoredMessage;
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::offline::is_mirror;
 use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup, find_misfits};
 use lifeboat_engine::internal::jetstream::{Connection, RequestError, read_messages};
+use lifeboat_model::internal::StoredMessage;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// How long a message may take from an upstream. Mirrors retry a missing upstream after 10 s.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -142,7 +142,7 @@ impl RestoreTest {
         let now = OffsetDateTime::now_utc();
         Self {
             format: FORMAT,
-            lifeboat: Some(lifeboat_archive::internal::release::version()),
+            lifeboat: Some(lifeboat_model::internal::release::version()),
             backup,
             is_account: false,
             taken_at: None,

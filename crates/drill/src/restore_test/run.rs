@@ -22,8 +22,8 @@ use super::stream::{self, Attempt};
 use super::usability::check_usability;
 use crate::artifacts::RunDirectory;
 use crate::model::TestResult;
-use lifeboat_archive::internal::model::group_by_upstreams;
 use lifeboat_engine::internal::backup::{BackupSpan, Progress};
+use lifeboat_model::internal::group_by_upstreams;
 
 pub trait RestoreTestListener: Send + Sync {
     fn stage(&self, text: &str);
@@ -105,7 +105,7 @@ async fn execute(
     ));
     let mut restore_test = RestoreTest {
         format: FORMAT,
-        lifeboat: Some(lifeboat_archive::internal::release::version()),
+        lifeboat: Some(lifeboat_model::internal::release::version()),
         backup: backup
             .path
             .canonicalize()

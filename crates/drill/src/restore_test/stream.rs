@@ -15,13 +15,13 @@ use super::timing::PhaseTimer;
 use crate::model::TestResult;
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Finding, Kind, topics};
 use lifeboat_archive::internal::offline::{BackupFiles, OfflineError, verify};
 use lifeboat_engine::internal::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
     plan_stream,
 };
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Finding, Kind, topics};
 
 pub(super) struct Attempt {
     pub(super) restore_test: StreamTest,

@@ -13,7 +13,7 @@ use super::file::Scenario;
 use super::load::load;
 
 use crate::spec::Diagnostic;
-use lifeboat_archive::internal::model::{Digest, did_you_mean};
+use lifeboat_model::internal::{Digest, did_you_mean};
 
 /// The scenarios that run everywhere, and by default.
 const CORE: &str = "scenarios/core";

@@ -12,7 +12,7 @@ use super::at::{At, Result};
 use super::config_file::ConfigFile;
 use super::release::{ReleaseSpec, ReleaseTable};
 use super::values::{ServerVersion, Size};
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 const NODES: u64 = 3;
 const ACCOUNT: &str = "APP";

@@ -12,11 +12,11 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::at::{At, Result};
-use lifeboat_archive::internal::model::Digest;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{files, is_valid_name};
 use lifeboat_engine::internal::config_files::read_all;
+use lifeboat_model::internal::Digest;
+use lifeboat_model::internal::finding::Kind;
 
 /// The copy of the definitions in the artifacts of a run. The scenario there uses it instead of its paths.
 pub(crate) const DEFINITIONS_COPY: &str = "scenario-definitions.json";

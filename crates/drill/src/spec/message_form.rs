@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::at::{At, Result};
 use super::stream_config::Config;
-use lifeboat_archive::internal::model::SubjectPattern;
+use lifeboat_model::internal::SubjectPattern;
 
 /// What each `*` of a subject stands for.
 const TOKENS: [&str; 3] = ["a", "b", "c"];

@@ -26,7 +26,7 @@ use super::node_selector::{NodeSelector, Nodes};
 use super::stream::{StreamSpec, choose_subjects, example_subject, subjects_of};
 use super::stream_config::{Config, Place, add_retention, check_evicts_nothing, config_fields};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 /// What all steps of a scenario do together.
 #[derive(Debug, Clone, Default)]

@@ -27,8 +27,8 @@ use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::{Routing, StreamSource};
 use defined::{Relations, StreamDetails, adapt};
 use entry::NamedEntry;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::config::StreamConfig;
 use subjects::{MAX_KEYS, Subjects};
 
 /// A stream. Its messages come from the workload, from steps, or from other streams.

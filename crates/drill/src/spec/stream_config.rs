@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 
 use super::at::{At, Result};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::config::{ConfigKind, FieldType};
-use lifeboat_archive::internal::model::{Retention, SubjectPattern, did_you_mean};
+use lifeboat_model::internal::config::{ConfigKind, FieldType};
+use lifeboat_model::internal::{Retention, SubjectPattern, did_you_mean};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::at::{At, Result};
 use super::stream_config::{Config, Place, check_evicts_nothing, config_fields};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 /// The state of a stream at the end, where it follows neither from its declaration nor from the steps.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]

@@ -12,7 +12,7 @@ use semver::Version;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use lifeboat_archive::internal::model::{self, SizeUnits, did_you_mean, parse_duration};
+use lifeboat_model::internal::{SizeUnits, did_you_mean, parse_duration};
 
 /// Implements a value that is read from a string, with its JSON schema.
 macro_rules! from_string {
@@ -94,7 +94,7 @@ impl fmt::Display for Size {
 }
 
 fn parse_size(text: &str) -> Result<ByteSize, String> {
-    let size = model::parse_size(text, SizeUnits::Decimal).map(ByteSize);
+    let size = lifeboat_model::internal::parse_size(text, SizeUnits::Decimal).map(ByteSize);
     let has_unit = text.contains(|c: char| c.is_ascii_alphabetic());
     size.filter(|size| size.as_u64() > 0 && has_unit)
         .ok_or_else(|| {

@@ -7,7 +7,7 @@ use super::at::{At, Result};
 use super::stream::StreamSpec;
 use super::values::Size;
 use super::workers::Workers;
-use lifeboat_archive::internal::model::config::allows_batches;
+use lifeboat_model::internal::config::allows_batches;
 
 /// High enough to measure a write outage of a tenth of a second.
 const RATE: u64 = 200;

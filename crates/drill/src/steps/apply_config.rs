@@ -3,7 +3,7 @@
 use serde_json::Map;
 
 use super::prelude::*;
-use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_model::internal::finding::Kind;
 use lifeboat_engine::internal::config_files::{Action as PlanAction, Plan, apply, read};
 
 /// Create the streams and consumers of saved configurations that do not exist

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::prelude::*;
-use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_model::internal::NameFilter;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupOptions, BackupSummary, back_up_account,
 };

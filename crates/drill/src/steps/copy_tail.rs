@@ -10,7 +10,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
 use crate::environment::{connect, set_field, upstream_in_first_cluster};
-use lifeboat_archive::internal::model::{StoredMessage, count};
+use lifeboat_model::internal::{StoredMessage, count};
 use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 const CONCURRENT_READS: usize = 64;

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{create_stream, provoke_refusal};
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// Create a stream of the scenario with its consumers. It does not exist before this step, and the workload waits for it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -1,6 +1,6 @@
 //! Places orders through the interface of a service.
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 use super::prelude::*;
 use crate::environment::DrivenOrders;

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::ClientSet;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Fail over to the recovery cluster: clients and all later steps use it
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

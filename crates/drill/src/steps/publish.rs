@@ -12,7 +12,7 @@ use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
 use crate::spec::notation::merge;
 use crate::spec::{Config, MessageForm, PublishMode};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 use lifeboat_engine::internal::jetstream::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;

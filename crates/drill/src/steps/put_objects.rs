@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::prelude::*;
 use super::read_objects::object_bucket;
 use crate::spec::Size;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 const MAX_OBJECTS: u64 = 10_000;
 /// Objects are kept in memory.

@@ -7,7 +7,7 @@ use lifeboat_wait::{Probe, until};
 use super::prelude::*;
 use crate::environment::{replicas_complete, running_members};
 use crate::history::BucketValue;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// Read all keys of a key-value bucket, as a client does
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -6,7 +6,7 @@ use super::prelude::*;
 use super::read_bucket::wait_complete;
 use crate::history::BucketObject;
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// Read all objects of a bucket, as a client does
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

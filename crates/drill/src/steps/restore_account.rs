@@ -6,7 +6,7 @@ use super::backup_account::JOBS;
 use super::prelude::*;
 use crate::environment::restore_options;
 use crate::spec::ExistingStream;
-use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_model::internal::NameFilter;
 use lifeboat_engine::internal::backup::{
     AccountRestoreOptions, Action as RestoreAction, plan_account, restore_account,
 };

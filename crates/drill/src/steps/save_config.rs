@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::prelude::*;
-use lifeboat_archive::internal::model::finding::Kind;
+use lifeboat_model::internal::finding::Kind;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{Consumer, Level, Scan};
 use lifeboat_engine::internal::config_files::{SaveOptions, save};

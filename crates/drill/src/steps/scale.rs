@@ -3,7 +3,7 @@
 use super::prelude::*;
 use crate::environment::Operation;
 use crate::spec::MAX_CLUSTER_NODES;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Set the number of pods, and wait until their servers run
 ///

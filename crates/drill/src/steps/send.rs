@@ -1,6 +1,6 @@
 //! Publishes orders for a service.
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 use super::prelude::*;
 use crate::spec::{OrderTemplate, Time};

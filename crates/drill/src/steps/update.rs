@@ -7,7 +7,7 @@ use lifeboat_wait::{Probe, until};
 use super::prelude::*;
 use crate::environment::{change_unavailable_stream, changed_fields};
 use crate::spec::{Config, Place, config_fields, fields_of, subjects_of};
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_engine::internal::jetstream::RequestError;
 
 /// An election takes up to nine seconds, and can fail.

@@ -1,7 +1,7 @@
 //! Waits until an application has done some work.
 
 use super::prelude::*;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 const MAX_MESSAGES: u64 = 1_000_000;
 

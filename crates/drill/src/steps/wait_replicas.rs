@@ -9,8 +9,8 @@ use super::prelude::*;
 use crate::environment::{check_complete, is_complete, leader_state, read_replica_reports};
 use crate::history::Shortfall;
 use crate::spec::{MAX_REPLICAS, StreamSpec};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{Retention, count};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Retention, count};
 
 /// Wait until a stream and its durable consumers have finished any move and have complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

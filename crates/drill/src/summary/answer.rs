@@ -3,8 +3,7 @@
 use super::findings::in_order;
 use crate::checker::Run;
 use crate::model::{FindingKind, TestResult};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::list_names;
+use lifeboat_model::internal::{count, list_names};
 
 const LOSSES: [FindingKind; 3] = [
     FindingKind::LostPrefix,

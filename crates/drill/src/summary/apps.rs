@@ -3,7 +3,7 @@
 use crate::checker::{AppMetrics, Run};
 use crate::history::{DRIVER, SENDER};
 use crate::spec::AppSpec;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// The most ranges of lost messages in a text. `result.json` has more.
 const MAX_RANGES: usize = 3;

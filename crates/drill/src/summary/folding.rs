@@ -2,7 +2,7 @@
 //!
 //! "stream A: 3 messages are lost" and "stream B: 40 messages are lost" become "stream A: 3 messages are lost (likewise B)".
 
-use lifeboat_archive::internal::model::list_names;
+use lifeboat_model::internal::list_names;
 
 struct Group<'a> {
     first: String,

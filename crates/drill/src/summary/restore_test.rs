@@ -6,7 +6,7 @@ use comfy_table::Table;
 use super::{align_right, text_table};
 use crate::model::TestResult;
 use crate::restore_test::{Check, CheckResult, RestoreTest, StreamTest};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Formats a restore test: the streams, the failed checks, remarks, and the result in the last line.
 pub fn restore_test_text(restore_test: &RestoreTest) -> String {

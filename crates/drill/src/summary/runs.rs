@@ -6,7 +6,7 @@ use super::answer::answer;
 use super::text_table;
 use crate::checker::Run;
 use crate::model::{TestResult, quote_path};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Columns that are hidden if all their values are 0.
 const OPTIONAL_COLUMNS: [&str; 2] = ["dup", "altered"];

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use lifeboat_archive::internal::model::Digest;
 use lifeboat_archive::internal::protocol::{Message, text};
+use lifeboat_model::internal::Digest;
 
 /// An ID has to be in this first part of a payload.
 const MAX_PAYLOAD_BYTES: usize = 256 << 10;

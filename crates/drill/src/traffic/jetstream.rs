@@ -9,8 +9,8 @@ use crate::history::{
     AppAck, AppConsumer, AppDelivery, AppEvent, AppRemoval, AppReset, ConsumerRules, Denial,
     PubAck, PublishOutcome,
 };
-use lifeboat_archive::internal::model::{Digest, parse_duration};
 use lifeboat_archive::internal::protocol::{Message, number, text};
+use lifeboat_model::internal::{Digest, parse_duration};
 
 /// The subject to which a delivery is acknowledged.
 pub(crate) struct AckSubject {

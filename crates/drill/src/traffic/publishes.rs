@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use crate::history::{AppEvent, AppPublish, AppRemoval, PublishOutcome};
-use lifeboat_archive::internal::model::Digest;
 use lifeboat_archive::internal::protocol::{Message, text};
+use lifeboat_model::internal::Digest;
 
 /// Receives the events.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(AppEvent);

@@ -3,8 +3,8 @@
 use super::requests::MAX_BYTES;
 use super::{Requests, Session};
 use crate::history::{AppEvent, PublishOutcome};
-use lifeboat_archive::internal::model::Digest;
 use lifeboat_archive::internal::protocol::{MAX_LINE, MAX_MESSAGE};
+use lifeboat_model::internal::Digest;
 
 #[derive(Default)]
 struct Wire {

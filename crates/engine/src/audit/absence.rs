@@ -9,8 +9,8 @@ use super::dismissal::is_named;
 use super::finding::{Severity, kinds};
 use super::remainder::Remainder;
 use crate::continuity::concealed;
-use lifeboat_archive::internal::model::Origin;
-use lifeboat_archive::internal::model::accident::{Accident, order};
+use lifeboat_model::internal::Origin;
+use lifeboat_model::internal::accident::{Accident, order};
 
 kinds! {
     /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).

@@ -29,7 +29,7 @@ use crate::copies::StreamKey;
 use crate::jetstream::{Connection, RequestError};
 use crate::links::{SurveyedLinks, UNCOUNTED, find_countable};
 use crate::survey::{Health, Observation, Observer, Pace, Quorum, Survey, SystemConnection};
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// The time that is planned for each survey, and for the imports.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);

@@ -11,9 +11,9 @@ use super::confirmation::Confirmation;
 use super::finding::Kind;
 use super::recorded::RecordedLoss;
 use crate::backup::Baseline;
-use lifeboat_archive::internal::model::accident::Accident;
-use lifeboat_archive::internal::model::continuity::{Sighting, find_other_history};
-use lifeboat_archive::internal::model::{Identity, Origin};
+use lifeboat_model::internal::accident::Accident;
+use lifeboat_model::internal::continuity::{Sighting, find_other_history};
+use lifeboat_model::internal::{Identity, Origin};
 
 /// The backups that were found.
 #[derive(Debug, Clone, Default)]

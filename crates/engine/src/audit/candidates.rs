@@ -9,10 +9,10 @@ use super::finding::Kind;
 use super::pair::MAX_EARLIER_READS;
 use super::predecessors::find_uncontinued;
 use crate::backup::Baseline;
-use lifeboat_archive::internal::model::continuity::{Sighting, find_other_history};
-use lifeboat_archive::internal::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::internal::offline::{BackupFiles, assess};
 use lifeboat_archive::internal::{Level, ReadCallback};
+use lifeboat_model::internal::continuity::{Sighting, find_other_history};
+use lifeboat_model::internal::{Identity, NameFilter, Origin};
 
 pub(super) const SALVAGE: &str = "`lifeboat salvage` saves its intact messages";
 

@@ -10,7 +10,7 @@ use super::obstacles::find_obstacles;
 use super::system::{SystemFinding, SystemKind};
 use crate::copies::StreamKey;
 use crate::survey::{Health, Placement, Quorum, RollCall, SeenStream, Survey};
-use lifeboat_archive::internal::model::{SystemFilter, count};
+use lifeboat_model::internal::{SystemFilter, count};
 
 /// How well a stream survives further failures.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -4,7 +4,7 @@ use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
 use crate::jetstream::ConsumerInfo;
 use crate::links::Lead;
-use lifeboat_archive::internal::model::config::{ConsumerConfig, RetentionPolicy};
+use lifeboat_model::internal::config::{ConsumerConfig, RetentionPolicy};
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     for name in &stream.unresponsive_consumers {

@@ -8,7 +8,7 @@ use super::obstacles::{Obstacle, describe_hidden_obstacles, find_account_limits,
 use super::system::{SystemFinding, SystemKind};
 use crate::jetstream::{Connection, Result};
 use crate::survey::{Health, RollCall, Survey};
-use lifeboat_archive::internal::model::SystemFilter;
+use lifeboat_model::internal::SystemFilter;
 
 const RESPONSE_WITHIN: Duration = Duration::from_millis(2500);
 

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::upstreams::{MirrorProgress, Upstream};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 pub(super) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     let mut note = |stream: &StreamFacts, detail| {

@@ -14,7 +14,7 @@ use crate::backup::{has_marker, withdrawn_subjects};
 use crate::jetstream::{
     Connection, ConsumerInfo, Load, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
 };
-use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
+use lifeboat_model::internal::{NameFilter, PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
 
 /// Collects the state of an account and, through the system account, of each server's replicas.
 ///

@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 
 use super::remainder::Remainder;
 use lifeboat_archive::internal::files;
-use lifeboat_archive::internal::model::{Origin, decode_text};
 use lifeboat_archive::internal::offline::OfflineError;
+use lifeboat_model::internal::{Origin, decode_text};
 
 /// Other tools skip hidden files.
 const FILE: &str = ".lifeboat-confirmed.json";

@@ -6,8 +6,8 @@ use super::backups::Backup;
 use super::facts::{Facts, StreamFacts};
 use super::rules::{DEFAULT_MAX_AGE, Rules};
 use crate::continuity::first_time_ns;
-use lifeboat_archive::internal::model::continuity::{LastCopied, Mark, UpstreamStart};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::continuity::{LastCopied, Mark, UpstreamStart};
+use lifeboat_model::internal::parse_time_ns;
 
 /// How well backups cover a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

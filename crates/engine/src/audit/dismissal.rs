@@ -1,7 +1,7 @@
 //! The losses that users accept. `ORDERS` accepts all of a stream, and `ORDERS@TIME` only those of its backups up to that time.
 
 use glob::Pattern;
-use lifeboat_archive::internal::model::{Identity, Origin, parse_time_ns};
+use lifeboat_model::internal::{Identity, Origin, parse_time_ns};
 
 use super::backups::{AccountBackups, Backup};
 use super::confirmation::{Confirmation, Extent};

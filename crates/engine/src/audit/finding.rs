@@ -21,18 +21,18 @@ macro_rules! kinds {
         $(#[$attribute])*
         #[serde(rename_all = "kebab-case")]
         pub enum $name {
-            $(#[doc = concat!("See [`", stringify!($topic), "`](lifeboat_archive::internal::model::finding::topics::", stringify!($topic), ").")]
+            $(#[doc = concat!("See [`", stringify!($topic), "`](lifeboat_model::internal::finding::topics::", stringify!($topic), ").")]
             $kind,)*
         }
 
         impl $name {
             /// The topics of all kinds.
-            pub const TOPICS: &[lifeboat_archive::internal::model::finding::Topic] = &[$(Self::$kind.topic()),*];
+            pub const TOPICS: &[lifeboat_model::internal::finding::Topic] = &[$(Self::$kind.topic()),*];
 
             /// Returns its topic.
-            pub const fn topic(self) -> lifeboat_archive::internal::model::finding::Topic {
+            pub const fn topic(self) -> lifeboat_model::internal::finding::Topic {
                 match self {
-                    $(Self::$kind => lifeboat_archive::internal::model::finding::topics::$topic,)*
+                    $(Self::$kind => lifeboat_model::internal::finding::topics::$topic,)*
                 }
             }
         }

@@ -7,7 +7,7 @@ use super::text::{names, size};
 use crate::copies::StreamKey;
 use crate::jetstream::{AccountTotals, Usage};
 use crate::survey::{Health, Room, SeenStream, Survey};
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 /// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.
 const ALMOST_FULL: u128 = 90;

@@ -1,8 +1,8 @@
 //! Says why the comparison of a stream with its backups has left a question open.
 
 use crate::continuity::Unread;
-use lifeboat_archive::internal::model::continuity::{Doubt, Probe};
-use lifeboat_archive::internal::model::finding::{Topic, topics};
+use lifeboat_model::internal::continuity::{Doubt, Probe};
+use lifeboat_model::internal::finding::{Topic, topics};
 
 pub(super) const UNDECIDED: &str = "it is undecided";
 /// What the system account can't see in a stream.

@@ -18,8 +18,8 @@ use super::omission::{Omission, Remedy};
 use super::reader::Reader;
 use crate::backup::Baseline;
 use crate::links::is_set_back;
-use lifeboat_archive::internal::model::accident::{Accident, Damage, Figure, Period};
-use lifeboat_archive::internal::model::{Identity, count};
+use lifeboat_model::internal::accident::{Accident, Damage, Figure, Period};
+use lifeboat_model::internal::{Identity, count};
 
 /// The most earlier backups of a stream whose keys and copies are compared.
 pub(super) const MAX_EARLIER_READS: usize = 7;

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use super::backups::{Backup, Candidate};
-use lifeboat_archive::internal::model::continuity::find_other_history;
-use lifeboat_archive::internal::model::{Identity, Origin};
+use lifeboat_model::internal::continuity::find_other_history;
+use lifeboat_model::internal::{Identity, Origin};
 
 /// Returns the last backup of each stream of an earlier cluster, unless a backup of the account continues it.
 pub(super) fn find_uncontinued(

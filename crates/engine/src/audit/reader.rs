@@ -10,7 +10,7 @@ use crate::jetstream::{
     StreamInfo,
 };
 use crate::survey::Survey;
-use lifeboat_archive::internal::model::continuity::{CopyPosition, Sighting};
+use lifeboat_model::internal::continuity::{CopyPosition, Sighting};
 
 /// How streams are read.
 #[derive(Clone, Copy)]

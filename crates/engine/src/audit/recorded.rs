@@ -2,7 +2,7 @@
 
 use super::confirmation::Extent;
 use crate::continuity::is_same_consumer;
-use lifeboat_archive::internal::model::accident::Accident;
+use lifeboat_model::internal::accident::Accident;
 
 /// What the next point of a repository has found to be lost of a stream.
 #[derive(Debug, Clone)]

@@ -5,8 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use lifeboat_archive::internal::model::continuity::{Sighting, Worker};
-use lifeboat_archive::internal::{Sequences, sequences_as_text};
+use lifeboat_model::internal::continuity::{Sighting, Worker};
+use lifeboat_model::internal::{Sequences, sequences_as_text};
 
 /// The most bytes for the sequences. A bucket with half a million values fits.
 const MAX_BYTES: usize = 64 << 10;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::jetstream::ReplicaState;
 use crate::survey::Replica;
-use lifeboat_archive::internal::model::continuity::{Counts, Rules, is_expiry_skew};
+use lifeboat_model::internal::continuity::{Counts, Rules, is_expiry_skew};
 
 /// How a follower's replica compares to the leader's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

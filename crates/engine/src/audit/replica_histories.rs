@@ -109,7 +109,7 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lifeboat_archive::internal::model::continuity::Rules;
+    use lifeboat_model::internal::continuity::Rules;
 
     /// Returns a replica that ends at sequence 1000, of a stream with ten messages per second.
     fn replica(first_seq: u64, is_leader: bool) -> Replica {

@@ -12,8 +12,8 @@ use super::omission::REGROWN;
 use super::unchecked::Unchecked;
 use crate::jetstream::Connection;
 use crate::survey::{RollCall, SeenStream};
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::parse_time_ns;
 
 /// When each server has started, by name.
 pub(crate) type Starts = BTreeMap<String, i64>;

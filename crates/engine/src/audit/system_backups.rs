@@ -24,10 +24,10 @@ use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::ReadCallback;
-use lifeboat_archive::internal::model::accident::Accident;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::{Identity, NameFilter, Origin, count, parse_time_ns};
 use lifeboat_archive::internal::offline::{OfflineError, SystemRecord};
+use lifeboat_model::internal::accident::Accident;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{Identity, NameFilter, Origin, count, parse_time_ns};
 
 pub(super) const NO_BACKUP: &str = "streams that were lost, because none exists and no backup was found; check the paths of the backups";
 

@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::omission::Omission;
 use super::text::names;
-use lifeboat_archive::internal::model::finding::{Allowances, Finding, Topic, topics};
+use lifeboat_model::internal::finding::{Allowances, Finding, Topic, topics};
 
 /// A check that was not made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -8,8 +8,8 @@ use super::error::Result;
 use super::family::Family;
 use super::overrides::Overrides;
 use crate::jetstream::{Connection, RestoreTuning, SnapshotOptions};
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::Allowances;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::Allowances;
 
 /// How to back up a stream.
 #[derive(Debug, Clone, Copy)]

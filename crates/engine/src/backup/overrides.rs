@@ -8,9 +8,8 @@ use super::error::{BackupError, Result};
 use super::restore_marker::remove_marker;
 use super::subject_guard::restore_subjects;
 
-use lifeboat_archive::internal::model::RetentionPolicy;
-use lifeboat_archive::internal::model::config::{ConfigKind, StreamConfig};
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::config::{ConfigKind, StreamConfig};
+use lifeboat_model::internal::{RetentionPolicy, did_you_mean};
 
 /// Changes to the configuration of a restored stream.
 #[derive(Debug, Clone, Default)]

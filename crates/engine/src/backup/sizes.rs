@@ -3,7 +3,8 @@
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::jetstream::{Connection, KnownSizes, StreamInfo};
-use lifeboat_archive::internal::{Archive, Level, Message, Scan, Sequences};
+use lifeboat_archive::internal::{Archive, Level, Message, Scan};
+use lifeboat_model::internal::Sequences;
 
 /// The bytes that a stream with memory storage counts for a message, in addition to its content.
 const MEMORY_OVERHEAD: usize = 16;

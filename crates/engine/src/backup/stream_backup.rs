@@ -9,13 +9,11 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::{
     Assessment, BackupFiles, Resumption, assess, assess_scan,
 };
-use lifeboat_archive::internal::{
-    Archive, Consumer, DefectKind, Level, MessageTotals, Scan, Sequences,
-};
+use lifeboat_archive::internal::{Archive, Consumer, DefectKind, Level, MessageTotals, Scan};
+use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 /// A verified backup.
 #[derive(Debug, Clone)]

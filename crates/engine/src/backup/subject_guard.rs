@@ -19,8 +19,8 @@ use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
 use super::undo::refusal;
 use crate::jetstream::{Connection, RequestError, absolute};
-use lifeboat_archive::internal::model::PLACEHOLDER_PREFIX;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::PLACEHOLDER_PREFIX;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// The metadata key for the withdrawn subjects of a stream.
 const KEY: &str = "lifeboat-replacing";

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::compare::missing_messages::MissingMessages;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::offline::Manifest;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The result of a successful backup.
 #[derive(Debug, Clone)]

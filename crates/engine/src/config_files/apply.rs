@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_wait::{Probe, until};
 use parking_lot::Mutex;
 use serde_json::{Map, Value};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{SubjectTree, filter_subjects};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{SubjectTree, filter_subjects};
 
 /// The names of streams, by their subjects.
 #[derive(Debug, Default)]

@@ -6,8 +6,8 @@ use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
 
-use lifeboat_archive::internal::model::config::ConfigKind;
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::config::ConfigKind;
+use lifeboat_model::internal::did_you_mean;
 
 /// Converts sizes and durations with units to numbers. Returns notes about them, and about unknown fields.
 ///

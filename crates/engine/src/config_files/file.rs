@@ -20,8 +20,8 @@ use super::error::{ConfigFilesError, Result};
 use crate::backup::BackupError;
 use lifeboat_archive::internal::files;
 use lifeboat_archive::internal::is_valid_name;
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_model::internal::decode_text;
 
 /// Only the owner may read the files, because they reveal subjects and accounts.
 const FILE_MODE: u32 = 0o600;

@@ -7,12 +7,12 @@ use super::file::{ConfigFile, invalid};
 use super::saved_positions::{Positions, StreamPositions};
 use super::witnesses::Evidence;
 use lifeboat_archive::internal::files::has_stored_config;
-use lifeboat_archive::internal::model::config::config_to_create;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::offline::{
     AccountFiles, BackupFiles, OfflineError, assess, open_streams,
 };
 use lifeboat_archive::internal::{BackupLayout, Level};
+use lifeboat_model::internal::config::config_to_create;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 /// The configurations in a backup, and what it lacks.
 #[derive(Default)]

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::config::ConfigKind;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_model::internal::config::ConfigKind;
+use lifeboat_model::internal::finding::{Findings, topics};
 use serde_json::{Deserializer, Map, Value};
 
 use super::error::{ConfigFilesError, Result};

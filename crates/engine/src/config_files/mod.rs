@@ -24,7 +24,7 @@ mod witnesses;
 pub use apply::{ApplySummary, apply};
 pub use error::{ConfigFilesError, Result};
 pub use fields::consumer_field;
-pub use lifeboat_archive::internal::model::Change;
+pub use lifeboat_model::internal::Change;
 pub use plan::{Action, Plan, Step};
 pub use read::{SavedConfigs, read, read_all};
 pub use save::{SaveOptions, SaveSummary, save};

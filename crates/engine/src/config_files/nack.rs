@@ -9,9 +9,9 @@ use super::error::Result;
 use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid, valid_name};
 
-use lifeboat_archive::internal::model::config::{ConfigKind, mirror_mut, sources_mut};
-use lifeboat_archive::internal::model::did_you_mean;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::config::{ConfigKind, mirror_mut, sources_mut};
+use lifeboat_model::internal::did_you_mean;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 type Config = Map<String, Value>;
 

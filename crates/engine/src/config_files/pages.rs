@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::model::finding::{Finding, topics};
+use lifeboat_model::internal::finding::{Finding, topics};
 use serde_json::Value;
 
 /// What the pages of one list have in common.

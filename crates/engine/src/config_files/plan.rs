@@ -12,10 +12,10 @@ use super::removals::{Update, find_removals};
 use super::repeats::find_repeats;
 use crate::backup::BackupError;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::config::{
+use lifeboat_model::internal::config::{
     Change, ConfigKind, config_to_create, config_to_update, differences,
 };
-use lifeboat_archive::internal::model::finding::Findings;
+use lifeboat_model::internal::finding::Findings;
 
 /// The steps that apply saved configurations to a server.
 #[derive(Debug)]

@@ -14,9 +14,9 @@ use super::witnesses::{Doubt, Evidence, Verdict, verify_position};
 use crate::backup::BackupError;
 use crate::copies::SOURCE_HEADER;
 use crate::jetstream::{Connection, Load, RequestError};
-use lifeboat_archive::internal::model::config::config_to_create;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, Kind, topics};
-use lifeboat_archive::internal::model::upstreams;
+use lifeboat_model::internal::config::config_to_create;
+use lifeboat_model::internal::finding::{Finding, Findings, Kind, topics};
+use lifeboat_model::internal::upstreams;
 
 /// A mirror hears from its upstream every second.
 const MAX_SILENCE: Duration = Duration::from_secs(3);

@@ -16,10 +16,10 @@ use super::saved_positions::{POSITIONS_FILE, Positions, read_positions};
 use super::witnesses::Evidence;
 use super::{from_backup, nack};
 use crate::backup::BackupError;
-use lifeboat_archive::internal::model::config::config_to_create;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::group_upstreams_first;
 use lifeboat_archive::internal::offline::AccountFiles;
+use lifeboat_model::internal::config::config_to_create;
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::group_upstreams_first;
 
 const UNKNOWN_FORM: &str = "expected the JSON of `nats stream add --config`, the YAML of NACK resources, or a backup; \
     `lifeboat config save DIR` writes the JSON of a running system";

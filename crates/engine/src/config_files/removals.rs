@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::config::{StreamConfig, stream_differences};
-use lifeboat_archive::internal::model::effects::{StreamModel, Unknown};
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
-use lifeboat_archive::internal::model::{
+use lifeboat_model::internal::config::{StreamConfig, stream_differences};
+use lifeboat_model::internal::effects::{StreamModel, Unknown};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{
     SubjectPattern, count, filter_patterns, inactive_threshold, upstream_configs,
 };
 use serde::Deserialize;

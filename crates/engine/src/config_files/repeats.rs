@@ -4,9 +4,9 @@
 //! new one, which starts at the beginning. Suppose that ALL has copied `orders.eu.>`, and its filter becomes `orders.>`.
 //! ALL then has each of those orders twice.
 
-use lifeboat_archive::internal::model::SubjectPattern;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::SubjectPattern;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use serde_json::Value;
 
 use super::error::Result;

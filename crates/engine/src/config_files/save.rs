@@ -18,10 +18,10 @@ use crate::jetstream::{
 };
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::config::{ConfigKind, config_to_save};
-use lifeboat_archive::internal::model::finding::{Finding, Findings, Topic, topics};
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::config::{ConfigKind, config_to_save};
+use lifeboat_model::internal::finding::{Finding, Findings, Topic, topics};
 
 /// The name prefixes of the consumers that servers create for mirrors and sources.
 const SOURCING_PREFIXES: [&str; 2] = ["JS_SRC_", "JS_MIRROR_"];

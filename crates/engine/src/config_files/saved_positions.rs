@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lifeboat_archive::internal::model::decode_text;
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_archive::internal::{ArchiveError, files};
+use lifeboat_model::internal::decode_text;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 

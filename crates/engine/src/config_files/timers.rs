@@ -7,8 +7,8 @@
 use std::pin::pin;
 
 use futures_util::TryStreamExt as _;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::effects::exact_header;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::exact_header;
 
 use crate::jetstream::{Connection, RequestError, StreamState, read_messages};
 

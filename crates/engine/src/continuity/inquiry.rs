@@ -11,12 +11,12 @@ use super::last_values::LastValues;
 use super::live::{own_time_ns, sight_stream, workers_of};
 use crate::copies::StreamKey;
 use crate::jetstream::{Connection, ConsumerList, RequestError, StreamInfo};
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::continuity::{
     CopyPosition, Ledger, Mark, Probe, Relation, Sighting, explain, find_other_history, relate,
     wanted,
 };
-use lifeboat_archive::internal::model::effects::Rollup;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::effects::Rollup;
+use lifeboat_model::internal::parse_time_ns;
 
 /// Why a probe has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

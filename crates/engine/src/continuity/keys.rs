@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::last_values::{LastValues, chunks_of, ends_history, store_of, subject_digest};
 use super::unreplaced::Unreplaced;
 use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::continuity::{KeyChanges, Sighting};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::continuity::{KeyChanges, Sighting};
 
 /// The number of subjects that are read before the bytes are counted again, and the most subjects and bytes for one stream.
 const SUBJECTS_AT_ONCE: usize = 64;

@@ -8,13 +8,13 @@ use crate::jetstream::{
     ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
     receives_all,
 };
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_archive::internal::offline::sha256;
+use lifeboat_model::internal::continuity::{
     Counts, CurrentPosition, Mark, Rules, Sighting, Worker,
 };
-use lifeboat_archive::internal::model::{
+use lifeboat_model::internal::{
     Retention, RetentionPolicy, filter_subjects, parse_time_ns, starts_at_end,
 };
-use lifeboat_archive::internal::offline::sha256;
 
 pub(crate) fn own_time_ns() -> Option<i64> {
     OffsetDateTime::now_utc()

@@ -1,4 +1,4 @@
-//! Reads from servers what the [model of continuity](lifeboat_archive::internal::model::continuity) asks for. The model decides.
+//! Reads from servers what the [model of continuity](lifeboat_model::internal::continuity) asks for. The model decides.
 
 mod inquiry;
 mod keys;

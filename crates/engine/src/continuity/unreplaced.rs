@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 
 use super::last_values::{LastValues, ends_history};
 use crate::jetstream::{Connection, RequestError, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::continuity::KeyChanges;
+use lifeboat_model::internal::continuity::KeyChanges;
+use lifeboat_model::internal::{Retention, Sequences};
 
 /// The number of subjects after which the others are taken to lack values too, without requests.
 const CONFIRMED_SUBJECTS: usize = 16;

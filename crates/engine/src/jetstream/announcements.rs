@@ -18,8 +18,8 @@ use super::leaf_watch::{Alert, KnownServers, LeafWatch};
 use super::login::Login;
 use super::successor::limit_reconnects;
 use super::versions::SERVER_PING;
-use lifeboat_archive::internal::model::accident::{Client, Operation, Request};
-use lifeboat_archive::internal::model::{Retention, parse_time_ns};
+use lifeboat_model::internal::accident::{Client, Operation, Request};
+use lifeboat_model::internal::{Retention, parse_time_ns};
 
 pub(super) const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 /// The announcements that can wait for the reader. The client drops further ones.

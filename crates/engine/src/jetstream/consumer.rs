@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use std::time::Duration;
 
-use lifeboat_archive::internal::time_text;
+use lifeboat_model::internal::{
+    SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived, time_text,
+};
 use lifeboat_wait::pause_for;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -13,9 +15,6 @@ use super::connection::Connection;
 use super::error::Result;
 use super::memory::KnownConsumer;
 use super::stream::{ClusterInfo, ConfigResponse};
-use lifeboat_archive::internal::model::{
-    SequencePair, filter_subjects, inactive_threshold, is_durable, is_short_lived,
-};
 
 /// The pauses with which a consumer is woken. The second is for a slow link, over which the first arrives after its end.
 const LAST_PAUSES_NS: [i64; 2] = [100_000_000, 3_000_000_000];

@@ -12,7 +12,7 @@ use super::calls::RETRY_PAUSE;
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::{ClusterInfo, StreamInfo};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::parse_time_ns;
 
 /// The part of a response that shows who sent it.
 #[derive(Deserialize)]

@@ -16,7 +16,7 @@ use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::pipeline::{Load, Pipeline};
 use super::transfers::{MIN_IN_FLIGHT, Reservation};
-use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_model::internal::StoredMessage;
 
 /// The number of responses for which a read reserves the link.
 const RESERVED_RESPONSES: u64 = 64;

@@ -8,7 +8,7 @@ use super::cache::{KnownAccount, UserInfo};
 use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::stream::StreamInfo;
-use lifeboat_archive::internal::model::Origin;
+use lifeboat_model::internal::Origin;
 
 /// How long a request for the account that got no response is not repeated.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);

@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::consumer::ConsumerInfo;
 use super::error::Result;
 use super::publish::header_block;
-use lifeboat_archive::internal::model::{ConsumerPosition, StoredMessage};
+use lifeboat_model::internal::{ConsumerPosition, StoredMessage};
 
 /// The first version that can reset a consumer to a sequence. It is also the first version that rejects a consumer
 /// if the client requests another storage type than the existing one.

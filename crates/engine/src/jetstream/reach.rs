@@ -22,7 +22,7 @@ use super::memory::KnownConsumer;
 use super::pages::Pages;
 use super::size_bounds::ListSize;
 use super::stream::StreamInfo;
-use lifeboat_archive::internal::model::is_short_lived;
+use lifeboat_model::internal::is_short_lived;
 
 /// How long a meta leader that did not respond is not asked again.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);

@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::connection::Connection;
 use super::stream::StreamInfo;
-use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_model::internal::NameFilter;
 
 /// The number of silent streams that are asked, and that of the others. Each response causes an advisory.
 const SAMPLE: usize = 8;

@@ -16,7 +16,7 @@ use super::pipeline::{Load, Pipeline};
 use super::publish::{Acknowledgement, OutgoingMessage};
 use super::raw::RawClient;
 use super::stream::StreamInfo;
-use lifeboat_archive::internal::model::continuity::StreamKind;
+use lifeboat_model::internal::continuity::StreamKind;
 
 const LOCAL_API: &str = "$JS.API";
 /// How long a second connection that could not be opened is not tried again.

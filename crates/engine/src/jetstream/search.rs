@@ -7,8 +7,7 @@ use serde_json::json;
 use super::connection::Connection;
 use super::error::Result;
 use super::messages::ReadAhead;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The search for the first message of one filter in a range.
 struct Search {

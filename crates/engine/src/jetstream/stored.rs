@@ -13,7 +13,7 @@ use super::error::Result;
 use super::messages::ReadAhead;
 use super::size_bounds::digits;
 use super::stream::{StreamInfo, StreamState};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// The longest list of deleted sequences that is requested: about 1 MB.
 pub(super) const MAX_LISTED: u64 = 100_000;

@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 use super::connection::Connection;
 use super::error::Result;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// JetStream's error number for a request with a body where none is expected.
 const UNEXPECTED_BODY: u32 = 10003;

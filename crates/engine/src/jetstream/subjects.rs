@@ -9,7 +9,7 @@ use super::connection::Connection;
 use super::error::{RequestError, Result};
 use super::messages::ReadAhead;
 use super::stream::StreamState;
-use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_model::internal::StoredMessage;
 
 /// The number of subjects in a page of the server.
 pub(crate) const SUBJECTS_PER_PAGE: u64 = 100_000;

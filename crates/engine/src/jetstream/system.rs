@@ -15,7 +15,7 @@ use super::error::{RequestError, Result};
 use super::gather::Broadcast;
 use super::response::decode;
 use super::settings::ConnectSettings;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::parse_time_ns;
 
 /// Returns the account of a connection as `{"data":{"account":…}}`.
 const USER_INFO: &str = "$SYS.REQ.USER.INFO";

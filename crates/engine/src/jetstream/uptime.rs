@@ -10,7 +10,7 @@ use super::connection::Connection;
 use super::gather::Broadcast;
 use super::stream::StreamInfo;
 use super::tenure::DATES_RESTORES_SINCE;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::parse_time_ns;
 
 /// The value of `state` that selects open and closed connections.
 const ALL_CONNECTIONS: u8 = 2;

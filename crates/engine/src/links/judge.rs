@@ -5,8 +5,8 @@
 //!
 //! Each side can come from a server or from a backup. A [`Link`] describes both as they are after the planned operation.
 
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::continuity::{CopyDoubt, Fit};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::continuity::{CopyDoubt, Fit};
 
 /// What is known of a copy and its upstream.
 #[derive(Debug, Clone)]

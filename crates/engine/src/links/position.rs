@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::judge::Position;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, mapping_of};
 use crate::jetstream::{Connection, RequestError, StreamInfo, read_messages};
-use lifeboat_archive::internal::model::StoredMessage;
-use lifeboat_archive::internal::model::continuity::LastCopied;
+use lifeboat_model::internal::StoredMessage;
+use lifeboat_model::internal::continuity::LastCopied;
 
 /// The most subjects whose last message is requested.
 const MAX_SUBJECTS: usize = 32;

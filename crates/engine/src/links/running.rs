@@ -20,10 +20,8 @@ use super::surplus::{find_surplus, visible_surplus};
 use crate::continuity::first_time_ns;
 use crate::copies::{UpstreamName, short_hash};
 use crate::jetstream::{Connection, ConsumerList, StreamInfo, UpstreamInfo};
-use lifeboat_archive::internal::model::continuity::{
-    CopyDoubt, Fit, LastCopied, Mark, UpstreamStart,
-};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::continuity::{CopyDoubt, Fit, LastCopied, Mark, UpstreamStart};
+use lifeboat_model::internal::parse_time_ns;
 
 /// A mirror, or one source of a stream.
 #[derive(Clone)]

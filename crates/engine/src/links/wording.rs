@@ -1,8 +1,8 @@
 //! Words the harms of links, and their remedies. Each command adds the circumstances.
 
 use super::judge::{Fork, Gap, Lead, Repeats};
-use lifeboat_archive::internal::model::continuity::CopyDoubt;
-use lifeboat_archive::internal::model::{RetentionPolicy, count};
+use lifeboat_model::internal::continuity::CopyDoubt;
+use lifeboat_model::internal::{RetentionPolicy, count};
 
 /// The remedy for a mirror that is ahead. A mirror cannot be moved back.
 pub(crate) const RECREATE_MIRROR: &str = "delete the mirror and create it again";

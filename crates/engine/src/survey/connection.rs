@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::roll_call::RollCall;
 use crate::jetstream::{ConnectSettings, Connection, RequestError, Result};
-use lifeboat_archive::internal::model::Origin;
+use lifeboat_model::internal::Origin;
 
 const PARALLEL_LOGINS: usize = 16;
 /// The wait for a better server, after one has reported absent members.

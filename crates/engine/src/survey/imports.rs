@@ -10,8 +10,8 @@ use super::roll_call::RollCall;
 use super::streams::{SeenStream, Survey};
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{Connection, RequestError, Result};
-use lifeboat_archive::internal::model::{SubjectPattern, copy_configs};
 use lifeboat_archive::internal::offline::{ImportedStream, is_mirror};
+use lifeboat_model::internal::{SubjectPattern, copy_configs};
 
 const PARALLEL_ACCOUNTS: usize = 8;
 

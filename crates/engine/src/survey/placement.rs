@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::roll_call::RollCall;
 use super::server::Server;
 use super::streams::SeenStream;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// The tag of servers that get no streams.
 const NO_STREAMS: &str = "!jetstream";

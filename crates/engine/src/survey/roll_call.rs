@@ -9,9 +9,9 @@ use serde_json::json;
 use super::room::Room;
 use super::server::Server;
 use crate::jetstream::{Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ};
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::{Origin, count};
 use lifeboat_archive::internal::offline::short_hash;
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::{Origin, count};
 
 /// The wait for servers outside of the meta group, after its members have responded.
 const LINGER: Duration = Duration::from_millis(50);

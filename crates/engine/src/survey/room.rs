@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 #[derive(Debug, Clone, Copy)]
 #[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]

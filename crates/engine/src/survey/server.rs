@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::room::Room;
 use crate::jetstream::sync_delay;
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::parse_time_ns;
 
 /// A server that has responded.
 #[derive(Debug, Clone, Default)]

@@ -20,8 +20,8 @@ use crate::jetstream::{
     StreamInfo,
 };
 use lifeboat_archive::internal::is_valid_name;
-use lifeboat_archive::internal::model::config::{ConsumerConfig, Storage};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::config::{ConsumerConfig, Storage};
+use lifeboat_model::internal::parse_time_ns;
 
 const PARALLEL_ACCOUNTS: usize = 8;
 /// A source with a backlog that has stored nothing for this long has stopped.

@@ -8,9 +8,9 @@ use serde_json::{Map, Value};
 use crate::backup::AccountPlan;
 use crate::jetstream::Connection;
 use crate::survey::{Placement, RollCall, Survey};
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::AccountEntry;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::topics;
 
 fn has_gateways(call: &RollCall) -> bool {
     call.origin().clusters.len() > 1

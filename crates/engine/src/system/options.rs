@@ -1,7 +1,7 @@
 //! The options of backups and restores of systems.
 
 use crate::backup::{AccountRestoreOptions, BackupOptions, RestoreOptions};
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// How to back up a system.
 #[derive(Debug, Clone)]

@@ -22,9 +22,9 @@ use crate::backup::{
 };
 use crate::survey::{Health, Survey, SystemConnection};
 
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::internal::offline::{AccountEntry, AccountFiles, SystemFiles};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 const NEW_KEY: &str = "if the account has a new name or key, use `lifeboat restore account`";
 const UNLOADED_JWT: &str = "a MEMORY or URL resolver accepts no JWT from a restore, so such a resolver needs the \

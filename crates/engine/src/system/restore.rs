@@ -17,8 +17,8 @@ use crate::backup::{
 };
 use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::SystemConnection;
-use lifeboat_archive::internal::model::finding::Kind;
-use lifeboat_archive::internal::model::{NameFilter, group_by_upstreams};
+use lifeboat_model::internal::finding::Kind;
+use lifeboat_model::internal::{NameFilter, group_by_upstreams};
 
 /// The result of a system's restore. The keys are the names of accounts.
 #[derive(Debug, Default)]

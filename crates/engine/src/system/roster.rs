@@ -16,8 +16,8 @@ use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
 };
 use lifeboat_archive::internal::compat::remarks::{AccountMention, UNLISTED_JWTS};
-use lifeboat_archive::internal::model::{NameFilter, count};
 use lifeboat_archive::internal::offline::{AccountEntry, SystemRecord};
+use lifeboat_model::internal::{NameFilter, count};
 
 /// The time for listing the streams of all accounts.
 const SURVEY_WITHIN: Duration = Duration::from_secs(300);
@@ -251,7 +251,7 @@ fn begin_record(
     logins: &Logins,
 ) -> SystemRecord {
     let mut record = SystemRecord::default();
-    (record.began_at, record.lifeboat) = (began_at, lifeboat_archive::internal::release::version());
+    (record.began_at, record.lifeboat) = (began_at, lifeboat_model::internal::release::version());
     record.origin = survey.roll_call.origin();
     record.notes.extend(
         survey

@@ -7,8 +7,8 @@ use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
 use crate::survey::Survey;
-use lifeboat_archive::internal::model::{Identity, NameFilter, Origin};
 use lifeboat_archive::internal::offline::AccountFiles;
+use lifeboat_model::internal::{Identity, NameFilter, Origin};
 
 fn streams_with(plan: &AccountPlan, action: Action) -> Vec<String> {
     plan.streams()

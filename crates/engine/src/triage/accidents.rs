@@ -5,7 +5,7 @@ use super::result::{Case, NodeState};
 use super::situation::Situation;
 use crate::audit::{AbsenceKind, accidents_of, has_restarted_since};
 use crate::copies::StreamKey;
-use lifeboat_archive::internal::model::accident::{Accident, Cause, Damage, order};
+use lifeboat_model::internal::accident::{Accident, Cause, Damage, order};
 
 pub(super) fn find_accidents(situation: &Situation, findings: &Findings) -> Vec<Accident> {
     let accidents = findings

@@ -8,8 +8,8 @@ use super::problem::Problem;
 use super::result::{Condition, NodeState};
 use super::situation::Situation;
 use crate::survey::SeenStream;
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::count;
 
 pub(super) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     let meta = if situation.lacks_meta_quorum() {

@@ -41,7 +41,7 @@ use crate::audit::{
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::NameFilter;
+use lifeboat_model::internal::NameFilter;
 
 impl Situation {
     /// Records what an account has lost, except what the user accepts.

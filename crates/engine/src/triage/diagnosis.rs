@@ -29,8 +29,8 @@ use crate::audit::Difference;
 use crate::backup::{has_marker, is_withdrawn, placeholder_of};
 use crate::copies::StreamKey;
 use crate::survey::{Placement, Quorum, SeenStream};
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::{NameFilter, PLACEHOLDER_PREFIX, count};
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::{NameFilter, PLACEHOLDER_PREFIX, count};
 
 pub(super) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
     let mut keys = BTreeSet::from_iter(

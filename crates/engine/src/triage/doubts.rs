@@ -8,8 +8,8 @@ use super::stream::Stream;
 use crate::audit::{Absence, AbsenceKind, facts_of};
 use crate::links::Lead;
 use crate::survey::{Health, SeenStream};
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::parse_time_ns;
 
 /// How long a mirror or source can need to connect again after a restart.
 const RECONNECTION_NS: i64 = 120_000_000_000;

@@ -103,5 +103,5 @@ impl Finding {
 }
 
 pub(super) fn list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
-    lifeboat_archive::internal::model::list_first(10, names)
+    lifeboat_model::internal::list_first(10, names)
 }

@@ -11,7 +11,7 @@ use super::stream::Stream;
 use crate::copies::StreamKey;
 use crate::jetstream::StreamInfo;
 use crate::survey::{Observation, SeenStream};
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// The limit that a stream has reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use super::options::TriageOptions;
 use super::situation::Situation;
 use crate::audit::{SystemBackups, Unchecked, has_restarted_since, is_dismissed};
 use crate::copies::StreamKey;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::parse_time_ns;
 
 impl Situation {
     /// Records a gap if only a sample of a stream was compared, and the servers of its `origin` have restarted since the newest

@@ -13,7 +13,7 @@ use crate::audit::{Absence, AbsenceKind, Backup};
 use crate::copies::StreamKey;
 use crate::links::Link;
 use crate::survey::SeenStream;
-use lifeboat_archive::internal::model::{count, parse_time_ns};
+use lifeboat_model::internal::{count, parse_time_ns};
 
 const UNSAVED: &str =
     "no usable backup was found; only its disk, or a damaged backup, has its messages";

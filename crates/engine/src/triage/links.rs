@@ -13,8 +13,7 @@ use crate::links::{
     Comparison, Position, Stall, Verdict, describe_reset, describe_surplus, is_set_back_by_server,
     recreation_warning, restart_source,
 };
-use lifeboat_archive::internal::model::RetentionPolicy;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::{RetentionPolicy, count};
 
 /// The verdict on the link of a copy to one upstream.
 struct JudgedLink<'a> {

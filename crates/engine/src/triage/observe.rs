@@ -26,7 +26,7 @@ use crate::survey::{
     Health, Observation, Observer, Pace, Resolver, SeenStream, Survey, SystemConnection,
     UNLISTED_JWTS, is_same_node,
 };
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 /// The least time of a single request, and of the requests after the last survey. Both grow with the time limit.
 const REQUEST_WITHIN: Duration = Duration::from_millis(2500);

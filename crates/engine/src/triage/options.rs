@@ -7,7 +7,7 @@ use glob::Pattern;
 use crate::audit::{Backup, SystemBackups, is_account_dismissed};
 use crate::copies::StreamKey;
 use crate::system::Logins;
-use lifeboat_archive::internal::model::finding::{Allowances, Finding, Topic};
+use lifeboat_model::internal::finding::{Allowances, Finding, Topic};
 
 /// What the user knows.
 #[derive(Debug, Clone)]

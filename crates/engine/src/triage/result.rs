@@ -10,9 +10,9 @@ use super::evidence::Evidence;
 use super::task::{Command, Task};
 use crate::audit::Unchecked;
 use crate::survey::Quorum;
-use lifeboat_archive::internal::model::accident::Accident;
-use lifeboat_archive::internal::model::finding::Findings;
 use lifeboat_archive::internal::offline::LoginSource;
+use lifeboat_model::internal::accident::Accident;
+use lifeboat_model::internal::finding::Findings;
 
 /// What a system needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]

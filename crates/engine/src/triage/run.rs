@@ -17,8 +17,8 @@ use super::wording::word;
 use crate::audit::{Facts, Kind, SystemBackups, Unchecked, describe_hidden_obstacles};
 use crate::backup::Result;
 use crate::survey::SystemConnection;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// Finds out what each stream of a system needs, and in which order to do it.
 ///

@@ -8,7 +8,7 @@ use super::result::{Action, Step};
 use super::steps;
 use crate::audit::{AbsenceKind, Obstacle};
 use crate::survey::{Placement, is_same_node};
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 impl Draft<'_> {
     pub(super) fn make_room(&mut self, node: &str) {

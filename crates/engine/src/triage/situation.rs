@@ -13,7 +13,7 @@ use crate::copies::{StreamKey, short_hash};
 use crate::jetstream::{Connection, StreamInfo};
 use crate::links::{Creation, Fork, Position, Recollection, Restart, SurveyedLinks};
 use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::parse_time_ns;
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";
 const RESCUES_SINCE: Version = Version::new(2, 15, 0);

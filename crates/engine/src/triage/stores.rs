@@ -11,7 +11,7 @@ use super::finding::list;
 use super::situation::{AccountLogins, Situation};
 use crate::backup::for_each_account;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 impl Situation {
     /// With a meta leader, an empty server gets its log within seconds.

@@ -19,7 +19,7 @@ use crate::audit::{Absence, AccountBackups, Backup, acceptance_of, is_dismissed,
 use crate::backup::Baseline;
 use crate::copies::StreamKey;
 use crate::survey::Placement;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 #[derive(Clone, Copy)]
 pub(super) struct Stream<'a> {

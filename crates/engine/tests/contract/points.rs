@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::AccountOptions;
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::NameFilter;
 use lifeboat_repository::internal::{
     ExportOptions, Moment, PruneOptions, Recipients, Repository, RepositoryError, Round, Writer,
 };

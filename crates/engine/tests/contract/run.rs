@@ -5,13 +5,13 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, RestoreOptions, back_up_account,
     plan_account, restore_account,
 };
 use lifeboat_engine::internal::jetstream::{Connection, SnapshotOptions};
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::Kind;
 use lifeboat_wait::pause_for;
 use memchr::memmem;
 use time::OffsetDateTime;
@@ -345,8 +345,7 @@ fn is_torn(snapshot: &[u8], before: &BTreeSet<Id>, after: &BTreeSet<Id>) -> bool
 
 fn alarms_of(round: &lifeboat_repository::internal::Round) -> Vec<String> {
     let findings = round.findings().into_iter();
-    let alarms = findings.filter(|finding| {
-        finding.topic != lifeboat_archive::internal::model::finding::topics::POINT_NOTE
-    });
+    let alarms = findings
+        .filter(|finding| finding.topic != lifeboat_model::internal::finding::topics::POINT_NOTE);
     alarms.map(|finding| finding.text).collect()
 }

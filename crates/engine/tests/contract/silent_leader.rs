@@ -1,7 +1,7 @@
 //! A leader that dies directly after its stream was read causes no false alarm.
 
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
+use lifeboat_model::internal::NameFilter;
 use serde_json::json;
 
 use crate::case::Body;

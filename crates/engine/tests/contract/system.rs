@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_archive::internal::offline::{LoginSource, SystemFiles};
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, AccountRestoreSummary, BackupError,
@@ -11,6 +10,7 @@ use lifeboat_engine::internal::system::{
     Logins, SystemConnection, SystemOptions, SystemRestoreOptions, back_up_system, plan_system,
     restore_system,
 };
+use lifeboat_model::internal::finding::Kind;
 
 use crate::servers::{Servers, settings};
 

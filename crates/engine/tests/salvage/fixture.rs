@@ -8,10 +8,10 @@ use std::time::Duration;
 use async_nats::{Client, ConnectOptions, HeaderMap};
 use bytes::Bytes;
 use lifeboat_archive::internal::StoreKeys;
-use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_engine::internal::backup::{BackupOptions, back_up_stream};
 use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, Runtime, ServerConfig, StoreArea};
+use lifeboat_model::internal::StoredMessage;
 use serde_json::{Map, Value, json};
 use tempfile::TempDir;
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_model::internal::StoredMessage;
 
 use crate::damage::Damage;
 use crate::fixture::Fixture;

@@ -13,10 +13,10 @@ mod servers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use lifeboat_archive::internal::model::StoredMessage;
 use lifeboat_archive::internal::offline::{
     BackupFiles, MessageFilter, SalvageOptions, SalvagedStream, read_messages, salvage,
 };
+use lifeboat_model::internal::StoredMessage;
 
 use damage::Damage;
 use fixture::{Fixture, Kind, Shape};

@@ -53,7 +53,7 @@ impl Subjects {
 
 #[cfg(test)]
 mod tests {
-    use lifeboat_archive::internal::model::SubjectPattern;
+    use lifeboat_model::internal::SubjectPattern;
 
     use super::*;
 

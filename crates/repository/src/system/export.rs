@@ -15,9 +15,9 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use lifeboat_archive::internal::compat::remarks::{AccountMention, findings_of};
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::{Staging, SystemRecord};
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// The result of exporting a system.
 #[derive(Debug)]

@@ -9,8 +9,8 @@ use time::serde::rfc3339;
 
 use crate::point::{Point, label_of, time_text};
 use lifeboat_archive::internal::compat::remarks::AccountMention;
-use lifeboat_archive::internal::model::{NameFilter, SystemFilter};
 use lifeboat_archive::internal::offline::SystemRecord;
+use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// A restore point of all accounts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -14,8 +14,8 @@ use crate::keys::{Identities, Recipients};
 use crate::repository::{ACCOUNTS, Repository, SETTINGS, SYSTEM};
 use crate::store::{PARALLEL, Store};
 use crate::verify::VerifyReport;
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_model::internal::Sequences;
 
 /// The restore points of all accounts of a system.
 #[derive(Debug, Clone)]

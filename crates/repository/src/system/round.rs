@@ -7,7 +7,7 @@ use crate::keys::Identities;
 use crate::repository::Repository;
 use crate::writer::Round;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The result of reading a system once.
 #[derive(Debug, Clone)]

@@ -17,7 +17,6 @@ use crate::point::now;
 use crate::repository::Repository;
 use crate::writer::{HEARTBEAT, Pace, Round, Writer};
 use lifeboat_archive::internal::compat::remarks::AccountMention;
-use lifeboat_archive::internal::model::{Identity, SystemFilter};
 use lifeboat_archive::internal::offline::SystemRecord;
 use lifeboat_engine::internal::backup::{
     AccountProgress, back_up_changes_together, for_each_account,
@@ -25,6 +24,7 @@ use lifeboat_engine::internal::backup::{
 use lifeboat_engine::internal::system::{
     Logins, Roster, RosterAccount, SystemConnection, SystemOptions, SystemProgress,
 };
+use lifeboat_model::internal::{Identity, SystemFilter};
 
 /// Adds points to the repository of a system. It needs no private key, deletes nothing, and can be dropped at any moment.
 pub struct SystemWriter {

@@ -1,10 +1,10 @@
 //! Adjusts the changes of a round to the options of its writer and its repository.
 
 use crate::repository::Repository;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_engine::internal::audit::concealed;
 use lifeboat_engine::internal::backup::Changes;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::accident::Damage;
 
 /// Removes the losses that are allowed, and the names that an encrypted repository must not show.
 pub(super) fn adjust(changes: &mut Changes, repository: &Repository, allowed: Option<&NameFilter>) {

@@ -11,8 +11,8 @@ use crate::error::Result;
 use crate::keys::Recipients;
 use crate::point::Point;
 use crate::requests::StoredRequests;
-use lifeboat_archive::internal::model::accident::{Operation, Request};
 use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity};
+use lifeboat_model::internal::accident::{Operation, Request};
 
 /// The streams before a round, and the requests since.
 pub(super) struct Blame<'a> {

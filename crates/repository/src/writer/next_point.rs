@@ -11,10 +11,10 @@ use crate::hold::{Hold, keep_largest};
 use crate::incident::{Incident, IncidentKind};
 use crate::point::{ClockStep, Point, Unconfirmed, now};
 use crate::requests::StoredRequests;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
-use lifeboat_archive::internal::model::{Identity, NameFilter};
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{Changes, Continuity, Loss, PLACEMENT_PROBE_PREFIX};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{Identity, NameFilter};
 
 /// A clock that is behind by up to this much gives a point the end of its predecessor.
 const CLOCK_SKEW: Duration = Duration::MINUTE;
@@ -58,7 +58,7 @@ pub(super) fn next_point(
         streams: BTreeMap::new(),
         versions: BTreeMap::new(),
         reserved: BTreeMap::new(),
-        lifeboat: lifeboat_archive::internal::release::version(),
+        lifeboat: lifeboat_model::internal::release::version(),
         inherited: Arc::default(),
         taken_back: BTreeMap::new(),
         dropped: BTreeSet::new(),

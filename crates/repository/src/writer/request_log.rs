@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::accident::{LoweredLimit, Operation, Request};
-use lifeboat_archive::internal::model::continuity::StreamKind;
 use lifeboat_engine::internal::audit::concealed;
 use lifeboat_engine::internal::backup::Baseline;
 use lifeboat_engine::internal::jetstream::Announcement;
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::accident::{LoweredLimit, Operation, Request};
+use lifeboat_model::internal::continuity::StreamKind;
 
 /// The most requests that are kept of one stream, and of all. The least harmful one makes room.
 const MAX_OF_STREAM: usize = 16;
@@ -187,7 +187,7 @@ impl WatchedStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lifeboat_archive::internal::model::accident::Client;
+    use lifeboat_model::internal::accident::Client;
 
     fn log_of(stream: &str) -> RequestLog {
         let mut log = RequestLog::default();

@@ -5,9 +5,9 @@ use time::OffsetDateTime;
 use crate::incident::Incident;
 use crate::point::Point;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{Changes, Continuity};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 /// The result of reading an account once.
 #[derive(Debug, Clone)]

@@ -16,8 +16,8 @@ use crate::error::{RepositoryError, Result};
 use crate::point::Point;
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 const MAX_PAUSE: Duration = Duration::from_hours(24);
 const SHARE_BYTES: u64 = 64 << 10;

@@ -22,13 +22,13 @@ use crate::incident::Incident;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use lifeboat_archive::internal::model::NameFilter;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_engine::internal::backup::{
     AccountJob, AccountOptions, AccountProgress, Baseline, Changes, PLACEMENT_PROBE_PREFIX,
     back_up_changes_together,
 };
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// An account without changes gets a point this often, which shows that its writer is alive.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(300);

@@ -14,10 +14,10 @@ use crate::part::PartId;
 use crate::point::{Point, Version, marks_text};
 use crate::repository::Repository;
 use crate::store::{PARALLEL, Store};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity, StreamChange};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 /// A chain with this many parts is replaced by a full backup, which bounds the requests of a restore.
 const MAX_PARTS: usize = 20_000;

@@ -14,8 +14,8 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, prune_text, round_json, round_text};
 use crate::ui;
-use lifeboat_archive::internal::model::finding::Kind;
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_model::internal::finding::Kind;
 
 impl Continuous<'_> {
     /// Ends if a later release has changed the repository, if it begins with the wrong account, or if it gives up.

@@ -11,8 +11,8 @@ use lifeboat_wait::pause_for;
 use super::scout::{Finding, Opening, Scout};
 use crate::cli::Connect;
 use crate::command::{Failure, connect};
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::jetstream::{Connection, ServerComparison, Succession};
+use lifeboat_model::internal::NameFilter;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause before the first attempt. It doubles with each one that fails.

@@ -3,8 +3,8 @@
 use futures_util::future::BoxFuture;
 
 use crate::command::Failure;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_engine::internal::jetstream::{Connection, ServerComparison};
+use lifeboat_model::internal::NameFilter;
 
 pub(super) type Opening = BoxFuture<'static, Result<Connection, Failure>>;
 

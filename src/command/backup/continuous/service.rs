@@ -15,8 +15,8 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{Target, WriterStatus};
 use crate::ui;
-use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
 
 /// How often the metrics are written while no round ends, so that the age in them grows.
 const METRICS_INTERVAL: Duration = Duration::from_secs(5);

@@ -9,7 +9,7 @@ mod usage;
 
 use std::path::Path;
 
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 use super::init::files::NewDirectory;
 use crate::cli::Qualify;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use lifeboat_archive::internal::model::finding::{Findings, Kind};
-use lifeboat_archive::internal::model::{NameFilter, count};
 use lifeboat_engine::internal::config_files::read_all;
 use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_harness::ServerBinary;
+use lifeboat_model::internal::finding::{Findings, Kind};
+use lifeboat_model::internal::{NameFilter, count};
 
 use super::super::init::files::STREAMS;
 use super::super::init::{check_server_config, save_definitions};

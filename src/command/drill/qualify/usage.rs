@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::count;
 use lifeboat_compare::{Feature, Features};
 use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_model::internal::count;
 
 use crate::cli::Qualify;
 use crate::command::Failure;

@@ -5,10 +5,10 @@ use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_check::history::DeliveryGuarantee;
 use lifeboat_drill::internal::artifacts::create_run_directory;
 use lifeboat_engine::internal::config_files::read_all;
+use lifeboat_model::internal::config::StreamConfig;
 
 use crate::cli::{Delivery, DrillService};
 use crate::command::Failure;

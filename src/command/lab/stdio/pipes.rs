@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, Read as _, Write as _};
 use std::os::fd::AsFd as _;
 
-use lifeboat_archive::internal::model::decode_text;
+use lifeboat_model::internal::decode_text;
 use tokio::io::Interest;
 use tokio::net::unix::pipe;
 use tokio::sync::{mpsc, watch};

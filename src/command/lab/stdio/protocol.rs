@@ -98,7 +98,7 @@ impl Request {
             .get("protocol")
             .filter(|version| **version != VERSION)
         {
-            let release = lifeboat_archive::internal::release::version();
+            let release = lifeboat_model::internal::release::version();
             return Err(Error {
                 kind: ErrorKind::Unsupported,
                 message: format!(

@@ -83,7 +83,7 @@ impl Session {
         let state = self.drill.insert(drill).lab_state();
         Ok(Response::Started {
             protocol: VERSION,
-            lifeboat: lifeboat_archive::internal::release::version(),
+            lifeboat: lifeboat_model::internal::release::version(),
             server,
             artifacts: state.artifacts,
             access: state.access.unwrap_or_default(),

@@ -12,7 +12,6 @@ use crate::command::triage::consumer_repairs::ConsumerRepair;
 use crate::command::triage::saved_backups::{Connections, log_in, open_backup};
 use crate::exit::Exit;
 use crate::report::recovery_plan::PlanReport;
-use lifeboat_archive::internal::model::list_names;
 use lifeboat_engine::internal::backup::{
     Change, Forecast, LossSource, RecoveryPlan, RecoveryRequest, StreamLoss, SystemStream,
 };
@@ -21,6 +20,7 @@ use lifeboat_engine::internal::triage::recovery::{
     Journal, RepairState, StreamRecord, StreamSources, StreamTask, StreamWork,
 };
 use lifeboat_engine::internal::triage::{StreamTriage, Triage};
+use lifeboat_model::internal::list_names;
 
 /// The number of restore points that are exported at the same time.
 const PARALLEL_EXPORTS: usize = 8;

@@ -10,9 +10,9 @@ use super::super::error::{OfflineError, Result};
 use super::forks::share_history;
 use super::reading::survey;
 use super::source::Source;
-use crate::model::Identity;
-use crate::model::finding::{Findings, topics};
 use crate::{ReadCallback, START_FILE};
+use lifeboat_model::internal::Identity;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The account of the sources that neither name one nor share a message with one that does.
 pub(super) const UNKNOWN_ACCOUNT: &str = "default";

@@ -16,8 +16,8 @@ use super::source::name_of;
 use super::survey::Survey;
 use crate::StreamMeta;
 use crate::block_archive::config_path;
-use crate::model::finding::topics;
-use crate::model::{count, parse_time_ns, stream_differences};
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{count, parse_time_ns, stream_differences};
 
 /// Where the configuration comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -11,10 +11,10 @@ use serde_json::{Map, Value};
 use super::super::consumers::{SaveReason, SavedConsumer};
 use super::retired::{Candidate, find_retired};
 use super::survey::Survey;
-use crate::model::config::ConsumerConfig;
-use crate::model::finding::{Findings, Kind, topics};
-use crate::model::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 use crate::{Consumer, ConsumerState};
+use lifeboat_model::internal::config::ConsumerConfig;
+use lifeboat_model::internal::finding::{Findings, Kind, topics};
+use lifeboat_model::internal::{Retention, RetentionPolicy, SequencePair, count, filter_subjects};
 
 #[derive(Default)]
 pub(super) struct Consumers {

@@ -12,7 +12,7 @@ use super::report::SalvageReport;
 use super::search::Search;
 use super::source::Source;
 use crate::ReadCallback;
-use crate::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// Returns the sources of each stream. The report gets what was not read.
 pub(super) fn find_streams(

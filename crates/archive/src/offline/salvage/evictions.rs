@@ -4,11 +4,11 @@ use std::collections::HashMap;
 
 use super::merge::merged;
 use super::survey::Survey;
-use crate::model::Retention;
-use crate::model::config::StreamConfig;
-use crate::model::effects::{Replay, Rollup, StreamModel};
 use crate::stats::subject_hash;
-use crate::{Archive, Result, Scan, Sequences, StreamMeta, limits};
+use crate::{Archive, Result, Scan, StreamMeta, limits};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::effects::{Replay, Rollup, StreamModel};
+use lifeboat_model::internal::{Retention, Sequences};
 
 /// Returns the messages that a later one has replaced by its header `Nats-Rollup`, as the purge of a key does. Unless a
 /// source `is_exact`, deleted messages count too, and in a stream with one message per subject they need no header.

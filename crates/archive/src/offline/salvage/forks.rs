@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::merge::{Part, merge};
 use super::report::Fork;
 use super::survey::Survey;
-use crate::model::continuity::{
+use crate::resync::Stamp;
+use crate::{Message, Result, VisitStop};
+use lifeboat_model::internal::continuity::{
     Counts, End, Mark, Parting, Relation, Remains, Rules, Sighting, relate_remains,
 };
-use crate::model::parse_time_ns;
-use crate::resync::Stamp;
-use crate::{Message, Result, Sequences, VisitStop, time_text};
+use lifeboat_model::internal::{Sequences, parse_time_ns, time_text};
 
 /// Two sources by their numbers, the lower one first.
 type Pair = (usize, usize);

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::super::rewrite_source::is_mirror;
-use crate::model::{Retention, RetentionPolicy};
+use lifeboat_model::internal::{Retention, RetentionPolicy};
 
 /// Whether a stream has gaps only where clients deleted messages.
 pub(super) fn removes_only_oldest(config: &Map<String, Value>) -> bool {

@@ -8,7 +8,8 @@ use super::subjects::Subjects;
 use super::survey::Survey;
 use crate::archive::MessageSource;
 use crate::resync::Stamp;
-use crate::{Archive, ArchiveError, Message, Result, Sequences, VisitResult, VisitStop};
+use crate::{Archive, ArchiveError, Message, Result, VisitResult, VisitStop};
+use lifeboat_model::internal::Sequences;
 
 const BATCH_BYTES: usize = 256 << 10;
 const BATCHES_AHEAD: usize = 4;

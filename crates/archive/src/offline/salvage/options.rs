@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::{Map, Value};
 
 use crate::StoreKeys;
-use crate::model::NameFilter;
+use lifeboat_model::internal::NameFilter;
 
 /// What to salvage. Begin with [`SalvageOptions::new`].
 #[derive(Debug, Clone, Default)]

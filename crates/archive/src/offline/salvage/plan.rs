@@ -9,8 +9,8 @@ use super::merge::merged;
 use super::ranges::Ranges;
 use super::report::LostRange;
 use super::survey::Survey;
-use crate::model::Retention;
-use crate::{Archive, ArchiveError, MessageTotals, Result, Sequences, StreamMeta, time_text};
+use crate::{Archive, ArchiveError, MessageTotals, Result, StreamMeta};
+use lifeboat_model::internal::{Retention, Sequences, time_text};
 
 /// The messages to save.
 pub(super) struct Plan {

@@ -7,7 +7,7 @@
 use serde_json::{Map, Value};
 
 use super::plan::Plan;
-use crate::model::Retention;
+use lifeboat_model::internal::Retention;
 
 /// Servers from 2.11 on add this to the metadata of each stream. A disk has no other trace of its server's version.
 const API_LEVEL: &str = "_nats.req.level";

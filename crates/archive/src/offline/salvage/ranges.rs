@@ -1,6 +1,6 @@
 //! Sets of a few ranges of sequences. Unlike [`Sequences`], their size does not depend on the length of a range.
 
-use crate::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// Ranges with both ends included, in ascending order and with gaps between them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

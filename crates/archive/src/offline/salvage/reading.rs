@@ -11,7 +11,6 @@ use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
-use crate::model::parse_time_ns;
 use crate::resync::Resync;
 use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;
@@ -20,6 +19,7 @@ use crate::{
     ArchiveFormat, Defect, DefectKind, Expiry, Message, ReadCallback, Result, StreamState,
     VisitResult,
 };
+use lifeboat_model::internal::parse_time_ns;
 
 pub(super) fn survey(source: Source, on_read: Option<&ReadCallback>) -> Result<Survey> {
     let named = source

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use crate::Sequences;
-use crate::model::count;
-use crate::model::finding::{Findings, Kind, Topic, topics};
+use lifeboat_model::internal::finding::{Findings, Kind, Topic, topics};
+use lifeboat_model::internal::{Sequences, count};
 
 /// What was saved, and what is lost.
 #[derive(Debug, Clone, Default, Serialize)]

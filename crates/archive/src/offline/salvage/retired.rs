@@ -11,8 +11,10 @@ use serde_json::{Map, Value};
 
 use super::survey::Survey;
 use crate::Consumer;
-use crate::model::config::{ConsumerConfig, StreamConfig};
-use crate::model::{Retention, RetentionPolicy, SubjectPattern, filter_subjects, parse_time_ns};
+use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
+use lifeboat_model::internal::{
+    Retention, RetentionPolicy, SubjectPattern, filter_subjects, parse_time_ns,
+};
 
 /// A consumer, and the sources that have it.
 pub(super) struct Candidate<'a> {

@@ -3,9 +3,9 @@
 //! The server appends an erased record with the upstream's last sequence, and uses the following sequences again. The messages
 //! before that record are intact, and can be the only copy of what the upstream has lost.
 
-use crate::Sequences;
 use crate::stream_index::Index;
 use crate::visitor::{Item, LostPart};
+use lifeboat_model::internal::Sequences;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SetBack {

@@ -9,12 +9,12 @@ use super::super::digest::sha256;
 use super::super::error::{OfflineError, Result};
 use super::super::manifest::SalvageRecord;
 use super::options::SalvageOptions;
-use crate::model::Origin;
 use crate::resync::Resync;
 use crate::visitor::{Item, LostPart};
 use crate::{
     Archive, ArchiveError, ArchiveFormat, Defect, DefectKind, VisitStop, files, is_valid_name,
 };
+use lifeboat_model::internal::Origin;
 
 /// One copy of a stream.
 #[derive(Debug, Clone, Default)]

@@ -26,12 +26,10 @@ use super::source::Source;
 use super::survey::{Survey, measure_progress};
 use super::unsupported;
 use crate::block_archive::MAX_RECORD_BYTES;
-use crate::model::config::StreamConfig;
-use crate::model::finding::topics;
-use crate::model::{Origin, Retention, count};
-use crate::{
-    ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, Sequences, StreamMeta, time_text,
-};
+use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{Origin, Retention, Sequences, count, time_text};
 
 /// The lost ranges that get a sentence of their own.
 const DESCRIBED_RANGES: usize = 100;

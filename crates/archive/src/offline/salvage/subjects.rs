@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use serde_json::{Map, Value};
 
-use crate::model::SubjectPattern;
-use crate::model::config::StreamConfig;
+use crate::Message;
 use crate::stats::subject_hash;
-use crate::{Message, Sequences};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Sequences, SubjectPattern};
 
 /// The most subjects that are remembered.
 const MAX_SUBJECTS: usize = 200_000;

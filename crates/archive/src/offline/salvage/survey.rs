@@ -11,7 +11,8 @@ use super::report::SourceSummary;
 use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
-use crate::{Archive, Consumer, Defects, Sequences, StreamMeta, StreamState, time_text};
+use crate::{Archive, Consumer, Defects, StreamMeta, StreamState};
+use lifeboat_model::internal::{Sequences, time_text};
 
 /// The defects that a summary shows.
 const SHOWN_DEFECTS: usize = 10;

@@ -2,7 +2,7 @@
 
 use super::report::{LostRange, SalvagedStream};
 use super::survey::Survey;
-use crate::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// The files of a source that get a sentence.
 const DESCRIBED_FILES: usize = 10;

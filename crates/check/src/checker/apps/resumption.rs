@@ -9,7 +9,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{HistoryIndex, LAG_US};
 use crate::history::{AppEvent, AppPublish, Backlog, Event, OutsideOperation, PublishOutcome};
 use crate::model::matches as matches_subject;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 pub(crate) struct AppCheck<'a> {
     pub(crate) name: &'a str,

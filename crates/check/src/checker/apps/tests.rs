@@ -10,7 +10,7 @@ use crate::checker::{
 };
 use crate::history::{Event, LossScope, TimedEvent};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::{Digest, Retention};
+use lifeboat_model::internal::{Digest, Retention};
 
 /// The history of an application `a` and a stream `S`.
 struct Run(Vec<TimedEvent>);

@@ -13,7 +13,7 @@ use crate::history::{
     ConsumerState, IntendedConsumer, IntendedStream, Lookup, Presence, ProbeOutcome,
 };
 use crate::model::ConsumerRules;
-use lifeboat_archive::internal::model::{count, list_names};
+use lifeboat_model::internal::{count, list_names};
 
 const MISSING: &str = "it no longer exists, according to the servers";
 const UNDELETED: &str = "it should stay deleted, but it exists";

@@ -9,7 +9,7 @@ use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Condition};
 use crate::checker::state::{ExpectedState, StreamCheck};
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// A message that the stream has accepted.
 #[derive(Debug, Clone, Copy)]

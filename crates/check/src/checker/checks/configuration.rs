@@ -10,7 +10,7 @@ use crate::checker::index::{Config, EventNumber};
 use crate::checker::state::{Consumer, StreamCheck};
 use crate::history::IntendedStream;
 use crate::model::ConsumerRules;
-use lifeboat_archive::internal::model::{Change, consumer_differences, stream_differences};
+use lifeboat_model::internal::{Change, consumer_differences, stream_differences};
 
 /// Where a consumer or a source starts. A recovery has to change that; the messages that arrive show whether it is correct.
 const START: [&str; 3] = ["deliver_policy", "opt_start_seq", "opt_start_time"];

@@ -10,7 +10,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::{Consumer, Repeat, StreamCheck};
 use crate::history::{Lookup, LossScope};
-use lifeboat_archive::internal::model::{Fingerprint, count};
+use lifeboat_model::internal::{Fingerprint, count};
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_consumer(&self, consumer: &Consumer<'a>, out: &mut Subject<'_>) {

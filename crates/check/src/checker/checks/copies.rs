@@ -11,7 +11,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{EventNumber, StreamIndex};
 use crate::checker::state::StreamCheck;
 use crate::history::{LossScope, ProbeOutcome, PubAck};
-use lifeboat_archive::internal::model::Fingerprint;
+use lifeboat_model::internal::Fingerprint;
 
 /// The stored messages of the workload by id.
 type Stored<'a> = BTreeMap<&'a str, &'a Fingerprint>;

@@ -7,7 +7,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::checker::state::{ExpectedState, Model, StreamCheck};
 use crate::history::{BucketValue, Event};
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// One read of all keys of a bucket.
 struct BucketRead<'a> {

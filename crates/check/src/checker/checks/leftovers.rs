@@ -8,7 +8,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
 use crate::checker::state::{Consumer, END, Fate, StreamCheck};
 use crate::history::Lookup;
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy, count};
+use lifeboat_model::internal::{Retention, RetentionPolicy, count};
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_completed_jobs(&self, out: &mut Subject<'_>) {

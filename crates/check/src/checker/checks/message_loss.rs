@@ -8,8 +8,8 @@ use crate::checker::finding::FindingKind;
 use crate::checker::finding::FindingKind::Unexpected;
 use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
 use crate::checker::state::{Doubt, ExpectedState, Fate, Loss, StreamCheck, loss_kinds};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::count;
 
 pub(super) const ACKED: &str = "acknowledged message";
 

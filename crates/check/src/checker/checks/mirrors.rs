@@ -13,7 +13,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{Client, EventNumber, Key, SentMessage};
 use crate::checker::state::{CopyFate, StreamCheck};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::{Fingerprint, RetentionPolicy, count};
+use lifeboat_model::internal::{Fingerprint, RetentionPolicy, count};
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_mirror(&self, out: &mut Subject<'_>) {

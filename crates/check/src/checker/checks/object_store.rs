@@ -7,7 +7,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::EventNumber;
 use crate::checker::state::{ExpectedState, Model, Write};
 use crate::history::{BucketObject, Event};
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// Checks every read of an object store.
 pub(super) fn check_reads(model: &Model<'_>, name: &str, out: &mut Subject<'_>) {

@@ -7,7 +7,7 @@ use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, Client};
 use crate::checker::state::{Consumer, END, ExpectedState, Fate, Reason, StreamCheck};
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 impl<'a> StreamCheck<'a> {
     /// Checks that an application lost no backlog by deleting its consumer. An interest stream then removes the messages.

@@ -6,7 +6,7 @@ use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::index::{Key, SentMessage};
 use crate::checker::state::StreamCheck;
-use lifeboat_archive::internal::model::{Fingerprint, count};
+use lifeboat_model::internal::{Fingerprint, count};
 
 /// What is wrong with a message. The text follows its id and sequence.
 pub(super) type Violation = (FindingKind, String);

@@ -10,7 +10,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::{AckedMessage, EventNumber, Key};
 use crate::checker::state::StreamCheck;
 use crate::history::STANDBY;
-use lifeboat_archive::internal::model::{Fingerprint, count};
+use lifeboat_model::internal::{Fingerprint, count};
 
 /// How much later than its acknowledgement a message can seem to be stored, because clocks are adjusted.
 const MAX_DELAY_NS: i64 = 1_000_000_000;

@@ -8,7 +8,7 @@ use crate::checker::finding::FindingKind::{Redelivered, Undelivered};
 use crate::checker::index::{EventNumber, Key, ReturnedJob};
 use crate::checker::state::{Consumer, ExpectedState, Fate, Reason, StreamCheck};
 use crate::model::ConsumerRules;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// With a shorter `ack_wait`, a job can be on its way again before the server learns of its delay.
 const SHORTEST_ACK_WAIT: Duration = Duration::from_secs(5);

@@ -3,7 +3,7 @@
 use super::part::{Coverage, UNKNOWN_CONFIGURATION};
 use crate::checker::state::{Consumer, Repeat, StreamCheck};
 use crate::history::Lookup;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// Returns nothing for a consumer that was deleted on purpose, or that an application only looked up.
 pub(super) fn of_consumer(

@@ -15,7 +15,7 @@ use super::state::{Model, StreamCheck};
 use crate::history::AppEvent;
 use crate::model::TestResult;
 use consumers::of_consumer;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 use streams::{of_stream, require_known_backup};
 
 /// Lists all parts. If the scenario allows no gaps, each makes the result inconclusive.

@@ -7,7 +7,7 @@ use crate::checker::draft::{Draft, Subject};
 use crate::checker::state::{Reason, StreamCheck, stricter_setting};
 use crate::history::{CommandRecord, OBSERVED};
 use crate::model::StreamSource;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 const UNKNOWN_BACKUP: &str =
     "whether its newest backup was restored, because it has several and no step names one";

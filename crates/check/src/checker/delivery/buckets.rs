@@ -8,7 +8,7 @@ use super::items::Items;
 use super::problem::{Cause, Gap, Harm, Problems};
 use super::service::Service;
 use crate::checker::state::Journey;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     if !service.uses_buckets {

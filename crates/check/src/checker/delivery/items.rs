@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::state::Journey;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// How often each item was reported, and no message has taken it yet. Equal messages take one occurrence each.
 #[derive(Debug, Clone)]

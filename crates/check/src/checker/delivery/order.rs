@@ -6,7 +6,7 @@ use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
 use crate::checker::index::EventNumber;
 use crate::checker::state::{Journey, Work, Worker};
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 pub(super) struct Order<'s, 'a> {
     pub(super) id: &'a str,

@@ -7,7 +7,7 @@ use super::problem::{Cause, Gap, Harm, Problems, PublisherMistake};
 use super::service::{Service, ServiceStream};
 use crate::checker::state::{Journey, Sending, SendingKind, Storage};
 use crate::history::{PublishOutcome, SENDER};
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     let accepted = service.index.service.accepted.as_ref().map(Items::new);

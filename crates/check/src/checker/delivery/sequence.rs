@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::problem::{Cause, Harm, Problems};
 use super::service::{Service, ServiceStream};
 use crate::checker::state::{Journey, Worker};
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     for (consumer, report) in &service.index.service.processed {

@@ -8,7 +8,7 @@ use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Journey, Model, Worker};
 use crate::history::{AppEvent, DRIVER, Event, SENDER};
 use crate::model::is_bucket;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 pub(super) struct Service<'a> {
     pub(super) index: &'a HistoryIndex<'a>,

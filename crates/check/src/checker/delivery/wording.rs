@@ -7,7 +7,7 @@ use crate::checker::draft::Draft;
 use crate::checker::index::ServiceIndex;
 use crate::history::{DeliveryGuarantee, PullState};
 use crate::model::FindingKind;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 pub(super) fn add_findings(
     problems: &Problems<'_>,

@@ -9,7 +9,7 @@ use crate::checker::index::HistoryIndex;
 use crate::checker::state::{Work, Worker};
 use crate::history::{AppConsumer, FaultKind};
 use crate::model::ConsumerRules;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 pub(super) fn check<'a>(service: &Service<'a>, problems: &mut Problems<'a>) {
     for stream in &service.streams {

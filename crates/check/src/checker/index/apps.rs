@@ -7,7 +7,7 @@ use super::events::{AckedMessage, Client, EventNumber, Key, UnknownPublish, even
 use super::service::Attempt;
 use super::{HistoryIndex, parse_time_ns};
 use crate::history::{AppEvent, AppPublish, Backlog, PublishOutcome};
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_model::internal::{Digest, Fingerprint};
 
 /// The events of all applications.
 #[derive(Debug, Default)]

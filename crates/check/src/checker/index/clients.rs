@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::events::EventNumber;
 use crate::history::ClientEvent;
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_model::internal::{Digest, Fingerprint};
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientIndex<'a> {

@@ -6,7 +6,7 @@ use std::fmt;
 use serde_json::{Map, Value};
 
 use crate::history::{AppPublish, ConsumerState, TimedEvent};
-use lifeboat_archive::internal::model::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_model::internal::{ConsumerPosition, Digest, Fingerprint};
 
 /// The number of an event in its history. Checkers compare these numbers to order events.
 pub(crate) type EventNumber = usize;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::HistoryIndex;
 use super::events::SentMessage;
 use super::stream::StreamIndex;
-use lifeboat_archive::internal::model::Fingerprint;
+use lifeboat_model::internal::Fingerprint;
 
 impl HistoryIndex<'_> {
     /// Returns the publishes of a message of the workload, to any stream.

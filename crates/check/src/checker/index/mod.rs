@@ -38,7 +38,7 @@ use crate::checker::finding::Part;
 use crate::history::{ClusterState, CommandRecord, Event, Observation, StepResult, TimedEvent};
 use apps::AppIndex;
 use events::{Backup, Delivery, FinalPosition};
-use lifeboat_archive::internal::model::ConsumerPosition;
+use lifeboat_model::internal::ConsumerPosition;
 use power::PowerIndex;
 
 /// The index of a whole history.

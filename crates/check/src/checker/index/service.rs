@@ -6,7 +6,7 @@ use super::events::EventNumber;
 use crate::history::{
     AppConsumer, AppPublish, DeliveryGuarantee, FaultKind, PullState, ServiceFact,
 };
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 #[derive(Debug, Default)]
 pub(crate) struct ServiceIndex<'a> {

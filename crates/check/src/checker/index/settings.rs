@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::events::EventNumber;
 use crate::history::AccountFact;
 use crate::model::{ConsumerRules, Routing};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{ConsumerPosition, Fingerprint};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{ConsumerPosition, Fingerprint};
 
 #[derive(Debug, Default)]
 pub(crate) struct SettingsIndex<'a> {

@@ -15,7 +15,7 @@ use super::settings::SettingsIndex;
 use super::timeline::Timeline;
 use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
 use crate::model::{Routing, StreamId};
-use lifeboat_archive::internal::model::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_model::internal::{ConsumerPosition, Digest, Fingerprint};
 
 /// The events of one stream.
 #[derive(Debug, Default)]

@@ -16,7 +16,7 @@ pub use recovery_time::recovery_span;
 use super::draft::{Draft, Subject};
 use super::finding::FindingKind;
 use super::state::Model;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 use outage::outages_by_region;
 
 /// Measures both times and compares them with their limits.

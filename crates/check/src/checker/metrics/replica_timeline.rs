@@ -7,7 +7,7 @@ use crate::checker::index::{EventNumber, Fault, HistoryIndex, StreamIndex};
 use crate::history::{
     Event, NodeStatus, Observation, ReplicaObservation, StepResult, StreamObservation,
 };
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// What an observation shows of a stream.
 #[derive(Clone, Copy)]
@@ -219,7 +219,7 @@ mod tests {
     use super::*;
     use crate::checker::{Model, Rules, StreamRules, recovery_span};
     use crate::history::{LossScope, NodeObservation, PublishOutcome, TimedEvent};
-    use lifeboat_archive::internal::model::Digest;
+    use lifeboat_model::internal::Digest;
 
     fn finished(id: &str, outcome: PublishOutcome) -> Event {
         Event::PublishFinished {

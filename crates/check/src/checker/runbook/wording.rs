@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_archive::internal::model::list_names;
+use lifeboat_model::internal::list_names;
 
 use super::blame::{Blame, Mistake};
 use crate::history::{Bar, Clue, Denial};

@@ -10,7 +10,7 @@ use crate::checker::index::{
 };
 use crate::history::{AppReset, ConsumerRules};
 use crate::model::matches;
-use lifeboat_archive::internal::model::ConsumerPosition;
+use lifeboat_model::internal::ConsumerPosition;
 
 /// A delivery to any client.
 #[derive(Debug, Clone, Copy)]

@@ -6,7 +6,7 @@ use super::moments::END;
 use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber};
 use crate::history::Lookup;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 impl<'a> StreamCheck<'a> {
     /// Whether the retention policy allows the stream to delete a message, because consumers have completed it.

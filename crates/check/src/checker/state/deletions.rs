@@ -6,7 +6,7 @@ use super::stream::StreamCheck;
 use crate::checker::index::{AckedMessage, EventNumber, Restore};
 use crate::history::AppRemoval;
 use crate::model::matches;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 impl<'a> StreamCheck<'a> {
     /// Returns the expected state of an acknowledged message at the end of the drill.

@@ -7,7 +7,7 @@ use super::identity::{Identities, Sighting};
 use crate::checker::index::{EventNumber, HistoryIndex, Key, StreamIndex};
 use crate::checker::rules::StreamRules;
 use crate::history::{AckOutcome, AppDelivery, AppEvent, ConsumerRules};
-use lifeboat_archive::internal::model::Fingerprint;
+use lifeboat_model::internal::Fingerprint;
 
 type Consumers<'a> = BTreeMap<&'a str, Consumer<'a>>;
 

@@ -10,7 +10,7 @@ use super::lives::CLOCK_ERROR_NS;
 use crate::checker::index::{
     AckedMessage, Client, EventNumber, HistoryIndex, Key, StreamIndex, UnknownPublish,
 };
-use lifeboat_archive::internal::model::{Digest, Fingerprint};
+use lifeboat_model::internal::{Digest, Fingerprint};
 
 /// A message as a replica stores it, or as a client receives it.
 #[derive(Debug, Clone, Copy)]

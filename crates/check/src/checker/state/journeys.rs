@@ -11,7 +11,7 @@ use super::stream::{Model, StreamCheck};
 use crate::checker::index::{Attempt, Key};
 use crate::history::{NO_RESPONDERS, PublishOutcome};
 use crate::model::{is_conflict, matches};
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// A message at one sequence of a stream.
 #[derive(Debug, Clone, Copy)]

@@ -6,7 +6,7 @@ use super::moments::Moment;
 use super::reason::Reason;
 use super::stream::StreamCheck;
 use crate::checker::index::AckedMessage;
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
+use lifeboat_model::internal::{Retention, RetentionPolicy};
 
 /// A message as one stream holds it. A copy can have another sequence and subject than the original.
 #[derive(Debug, Clone, Copy)]

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use crate::checker::index::Attempt;
 use crate::history::PublishOutcome;
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 /// No client gives up sooner. Equal publishes that are closer together are different messages.
 const MIN_TIMEOUT_US: u64 = 100_000;

@@ -6,7 +6,7 @@
 
 use super::stream::StreamCheck;
 use crate::history::Inventory;
-use lifeboat_archive::internal::model::RetentionPolicy;
+use lifeboat_model::internal::RetentionPolicy;
 
 /// The record of a message, and the subject and headers that the workload or a server adds.
 const OVERHEAD: u64 = 1 << 10;

@@ -12,8 +12,8 @@ use crate::checker::index::{
 };
 use crate::checker::rules::{Rules, StreamRules};
 use crate::model::{StreamId, StreamSource};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{
     Digest, Fingerprint, Retention, RetentionPolicy, upstream_configs, upstreams,
 };
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use lifeboat_archive::internal::model::Digest;
 use lifeboat_harness::{Cue, Direction, LoginProblem, Passage, Tap};
+use lifeboat_model::internal::Digest;
 use parking_lot::Mutex;
 
 use super::client_faults::{ClientFaults, Owner};

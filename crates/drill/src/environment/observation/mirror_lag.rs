@@ -9,8 +9,8 @@ use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
 use crate::model::Routing;
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::model::{Retention, StoredMessage, upstreams};
 use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_model::internal::{Retention, StoredMessage, upstreams};
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,
 /// must have its last messages as well.

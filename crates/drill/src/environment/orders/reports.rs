@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use lifeboat_archive::internal::model::Digest;
+use lifeboat_model::internal::Digest;
 
 use crate::environment::context::DrillContext;
 use crate::history::{Event, ServiceFact};

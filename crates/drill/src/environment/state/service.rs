@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::Digest;
 use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_model::internal::Digest;
 use tokio::sync::{oneshot, watch};
 
 use crate::environment::apps::{App, Hit};

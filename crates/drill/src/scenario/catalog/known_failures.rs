@@ -7,8 +7,8 @@ use crate::checker::CheckReport;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
 use crate::spec::Result;
 use crate::steps::{STEPS, Step};
-use lifeboat_archive::internal::model::did_you_mean;
 use lifeboat_check::compat::remarks::is_failure_of;
+use lifeboat_model::internal::did_you_mean;
 
 impl Scenario {
     /// The expected result of a run. If the run breaks a bound of the known failure, it is `pass`, and names the bound.

@@ -1,6 +1,6 @@
 //! Describes wrong keys and types in the words of the manual, with what to write instead.
 
-use lifeboat_archive::internal::model::{did_you_mean, most_similar};
+use lifeboat_model::internal::{did_you_mean, most_similar};
 use toml::de::DeValue;
 
 use super::super::shape::{Field, Shape};

@@ -3,7 +3,7 @@
 use super::Scope;
 use crate::spec::at::{At, Result};
 use crate::spec::client_fault::Fault;
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 impl Scope {
     /// Checks that `begin_fault` and `end_fault` take turns.

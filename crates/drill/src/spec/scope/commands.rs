@@ -1,6 +1,6 @@
 //! The commands of steps, and the backups that they make and restore.
 
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 use super::Scope;
 use crate::spec::at::{At, Result};

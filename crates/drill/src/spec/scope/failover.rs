@@ -3,7 +3,7 @@
 use super::Scope;
 use crate::model::StreamSource;
 use crate::spec::at::{At, Result, SpecError};
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 impl Scope {
     pub(crate) fn has_unused_recovery_cluster(&self) -> bool {

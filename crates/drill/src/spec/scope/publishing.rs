@@ -5,7 +5,7 @@ use crate::model::matches;
 use crate::spec::at::{At, Result};
 use crate::spec::stream::subjects_of;
 use crate::spec::workload::PublishMode;
-use lifeboat_archive::internal::model::config::allows_batches;
+use lifeboat_model::internal::config::allows_batches;
 
 impl Scope {
     /// Checks that a stream has the subjects to which a step publishes. `pattern` is their text in the scenario.

@@ -1,6 +1,6 @@
 //! The streams and consumers that the steps of a scenario can name.
 
-use lifeboat_archive::internal::model::did_you_mean;
+use lifeboat_model::internal::did_you_mean;
 
 use super::Scope;
 use crate::spec::at::{At, Result};

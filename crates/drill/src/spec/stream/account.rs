@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{StreamSpec, StreamTable};
 use crate::spec::at::Result;
 use crate::spec::cluster::ClusterSpec;
-use lifeboat_archive::internal::model::config::links_mut;
+use lifeboat_model::internal::config::links_mut;
 
 /// The system account, and the default contexts of commands. Each account gets a context with its own name.
 const RESERVED: [&str; 3] = ["SYS", "lifeboat", "lifeboat-system"];

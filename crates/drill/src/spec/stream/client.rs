@@ -6,8 +6,8 @@ use super::defined::StreamDetails;
 use super::{StreamSpec, as_usize, example_subject, subjects_of};
 use crate::model::{Routing, StreamSource};
 use crate::spec::stream_expect::StreamExpectation;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{Retention, upstreams};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Retention, upstreams};
 
 impl StreamSpec {
     pub(crate) fn of_client(name: &str, config: &Map<String, Value>) -> Self {

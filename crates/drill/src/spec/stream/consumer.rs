@@ -7,9 +7,9 @@ use crate::model::{ConsumerRules, StreamSource};
 use crate::spec::at::{At, Result};
 use crate::spec::definitions::DefinedStream;
 use crate::spec::stream_config::Config;
-use lifeboat_archive::internal::model::config::{ConsumerConfig, StreamConfig};
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy, SubjectPattern};
 use lifeboat_engine::internal::config_files::consumer_field;
+use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
+use lifeboat_model::internal::{Retention, RetentionPolicy, SubjectPattern};
 
 /// Fields on which the client of the workload or the checkers rely for the whole drill.
 const FIXED: [&str; 10] = [

@@ -12,8 +12,8 @@ use crate::model::{Routing, StreamSource, Transform, intersection};
 use crate::spec::at::{At, Result};
 use crate::spec::cluster::ClusterSpec;
 use crate::spec::definitions::{Definitions, Paths};
-use lifeboat_archive::internal::model::config::{StreamConfig, links_mut};
-use lifeboat_archive::internal::model::{group_upstreams_first, upstreams};
+use lifeboat_model::internal::config::{StreamConfig, links_mut};
+use lifeboat_model::internal::{group_upstreams_first, upstreams};
 
 type Config = Map<String, Value>;
 

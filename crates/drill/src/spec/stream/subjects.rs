@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::StreamSpec;
 use crate::model::{ConsumerRules, intersection, matches};
 use crate::spec::at::{At, Result};
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 pub(super) const MAX_KEYS: u64 = 100_000;
 /// How many values of the wildcards are tried. A partition depends on their hash.

@@ -7,7 +7,7 @@ use super::StreamSpec;
 use super::entry::NamedEntry;
 use crate::model::StreamSource;
 use crate::spec::at::{At, Result};
-use lifeboat_archive::internal::model::{SubjectPattern, did_you_mean};
+use lifeboat_model::internal::{SubjectPattern, did_you_mean};
 
 const FIELDS: [&str; 2] = ["filter_subject", "subject_transforms"];
 

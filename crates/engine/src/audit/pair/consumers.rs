@@ -7,8 +7,8 @@ use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
 use crate::backup::{ConsumerSite, PositionLoss};
 use crate::jetstream::{ConsumerInfo, StreamInfo};
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{LostPosition, Sighting, is_recreated};
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{LostPosition, Sighting, is_recreated};
 
 impl Pair<'_> {
     /// Positions are compared only in a stream that has `continued` its backups. The consumers in a backup of an outage are not

@@ -6,8 +6,8 @@ use super::Pair;
 use crate::audit::absence::Absence;
 use crate::audit::recorded::{RecordedLoss, RecordedMessages};
 use crate::continuity::{Verdict, is_same_consumer};
-use lifeboat_archive::internal::model::accident::{Accident, tell};
-use lifeboat_archive::internal::model::continuity::{Deliveries, Relation};
+use lifeboat_model::internal::accident::{Accident, tell};
+use lifeboat_model::internal::continuity::{Deliveries, Relation};
 
 /// Whether the messages of an incident are still lost.
 pub(super) enum Standing {

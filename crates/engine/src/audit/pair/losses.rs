@@ -5,11 +5,11 @@ use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::confirmation::Extent;
 use crate::audit::dismissal::acceptance_of;
 use crate::continuity::Verdict;
-use lifeboat_archive::internal::model::accident::{Damage, Figure};
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::accident::{Damage, Figure};
+use lifeboat_model::internal::continuity::{
     Certainty, Doubt, Evidence, Ledger, Parting, Relation, Sighting, Unread, is_recreated,
 };
-use lifeboat_archive::internal::model::{count, count_or_more};
+use lifeboat_model::internal::{count, count_or_more};
 
 const RECREATED: &str = "it was created again or restored since its backup";
 

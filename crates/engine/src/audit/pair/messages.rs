@@ -11,12 +11,12 @@ use crate::audit::reader::Reader;
 use crate::audit::remainder::Remainder;
 use crate::continuity::{Inquiry, Verdict};
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{
     Deliveries, Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,
     count_surplus_deliveries, find_other_history, has_expired, is_recreated,
 };
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 /// What the model says about one backup.
 struct Outcome<'a> {

@@ -3,7 +3,7 @@
 use super::Pair;
 use crate::audit::backups::Backup;
 use crate::audit::reader::Reader;
-use lifeboat_archive::internal::model::continuity::{Sighting, count_gap_after, is_loss_undone};
+use lifeboat_model::internal::continuity::{Sighting, count_gap_after, is_loss_undone};
 
 impl Pair<'_> {
     /// Whether a recovery has recorded that it has created this stream after this backup.

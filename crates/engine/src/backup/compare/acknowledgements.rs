@@ -5,8 +5,8 @@
 use std::collections::HashMap;
 
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::{RetentionPolicy, SubjectTree, filter_patterns};
 use lifeboat_archive::internal::{Consumer, Message};
+use lifeboat_model::internal::{RetentionPolicy, SubjectTree, filter_patterns};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Acknowledged {

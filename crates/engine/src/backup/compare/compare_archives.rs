@@ -7,9 +7,8 @@ use std::sync::mpsc::{self, Receiver};
 use crate::backup::blocking::ChunkReader;
 use crate::backup::error::Result;
 use lifeboat_archive::internal::offline::message_digest;
-use lifeboat_archive::internal::{
-    Archive, ArchiveError, Message, ReadCallback, Scan, Sequences, VisitStop,
-};
+use lifeboat_archive::internal::{Archive, ArchiveError, Message, ReadCallback, Scan, VisitStop};
+use lifeboat_model::internal::Sequences;
 
 /// Number of digests that the reading thread sends at once.
 const BATCH: usize = 512;

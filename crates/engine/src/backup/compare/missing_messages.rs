@@ -11,9 +11,9 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::continuity::own_time_ns;
 use crate::jetstream::read_messages;
-use lifeboat_archive::internal::model::continuity::{EXPIRY_SKEW_NS, Fullness, Rules};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::{Expiry, Message, Sequences};
+use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness, Rules};
+use lifeboat_model::internal::{Sequences, count};
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
 pub(crate) const SCHEDULE_HEADER: &str = "nats-schedule";

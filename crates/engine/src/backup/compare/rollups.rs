@@ -7,8 +7,8 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{Lookup, ReadAhead};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::effects::Rollup;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::Rollup;
 
 /// Returns the missing messages whose subject, or stream, now begins with a later rollup.
 pub(super) async fn find_rolled_up(job: &RestoreJob<'_>, missing: Sequences) -> Result<Sequences> {

@@ -5,8 +5,8 @@
 
 use std::collections::HashSet;
 
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::effects::{Replay, StreamModel};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::{Replay, StreamModel};
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;

@@ -7,8 +7,7 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::StoredMessage;
+use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The most subjects that are read of a replica. They find a defect in 2 % of them with a probability of 99 %.
 const MAX_READS: u64 = 256;

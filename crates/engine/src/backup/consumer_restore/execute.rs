@@ -8,8 +8,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError};
-use lifeboat_archive::internal::model::parse_time_ns;
-use lifeboat_archive::internal::time_text;
+use lifeboat_model::internal::{parse_time_ns, time_text};
 
 /// A new consumer is paused until it is moved. The pause ends by itself, in case the user may not end it.
 const PAUSE_NS: i64 = 60_000_000_000;

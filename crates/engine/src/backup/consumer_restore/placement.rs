@@ -5,8 +5,8 @@
 
 use serde_json::{Map, Value, json};
 
-use lifeboat_archive::internal::model::config::{ConsumerConfig, config_to_create};
-use lifeboat_archive::internal::model::starts_at_end;
+use lifeboat_model::internal::config::{ConsumerConfig, config_to_create};
+use lifeboat_model::internal::starts_at_end;
 
 #[derive(Debug, Clone)]
 pub(super) struct Placement {

@@ -13,11 +13,11 @@ use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::describe_changes;
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::internal::model::config::{ConsumerConfig, config_to_create};
-use lifeboat_archive::internal::model::continuity::{Parting, Relation};
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::{consumer_differences, count, did_you_mean};
 use lifeboat_archive::internal::{Consumer, ConsumerState};
+use lifeboat_model::internal::config::{ConsumerConfig, config_to_create};
+use lifeboat_model::internal::continuity::{Parting, Relation};
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::{consumer_differences, count, did_you_mean};
 
 #[derive(Debug, Clone, Copy)]
 pub struct ConsumerRequest<'a> {

@@ -16,8 +16,8 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::finding::Allowances;
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_model::internal::finding::Allowances;
 
 #[derive(Debug, Clone)]
 pub struct Reload {

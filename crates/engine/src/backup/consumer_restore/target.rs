@@ -9,9 +9,9 @@ use crate::continuity::ask_about_history;
 use crate::jetstream::{
     Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, RequestError, StreamInfo,
 };
-use lifeboat_archive::internal::model::continuity::Relation;
-use lifeboat_archive::internal::model::filter_patterns;
-use lifeboat_archive::internal::{Consumer, Sequences};
+use lifeboat_archive::internal::Consumer;
+use lifeboat_model::internal::continuity::Relation;
+use lifeboat_model::internal::{Sequences, filter_patterns};
 
 /// The number of the oldest messages that are searched for one without a consumer.
 const MAX_SEARCHED: usize = 1000;

@@ -1,6 +1,6 @@
 //! The messages of an upstream and of its copy, reduced to what identifies them.
 
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// How far the clock of a copy's server can be behind that of its upstream.
 const CLOCK_SKEW_NS: i64 = 2_000_000_000;

@@ -10,12 +10,12 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::digest;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of, mapping_of};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::continuity::Rules;
-use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
-use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::MessageFilter;
-use lifeboat_archive::internal::{Expiry, Message, Result, Sequences};
+use lifeboat_archive::internal::{Expiry, Message, Result};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::continuity::Rules;
+use lifeboat_model::internal::effects::{Meaning, StreamModel};
+use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 /// A mirror, or one source of a stream.
 #[derive(Debug, Clone)]

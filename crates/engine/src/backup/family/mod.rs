@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use super::catch_up::FollowerHealth;
 use super::preservation::{Removal, UpstreamSnapshot};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 pub(super) use link::{CopyLink, LinkedUpstream};
 pub(super) use realignment::Realignment;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use super::entries::{CopiedEntry, CopyKind, Entry, UpstreamEntries};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 #[derive(Clone, Copy)]
 pub(super) struct CopyContent<'a> {

@@ -6,7 +6,7 @@ use super::placement::Placement;
 use super::progress::{History, Layout};
 use super::report::MergeReport;
 use crate::backup::undo::content::after;
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 
 /// One replaced stream on its way into the merged one. All sequences are those of the merged stream.
 pub(super) struct Addition {

@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::placement::Placement;
 use super::progress::{History, Layout, Progress};
-use lifeboat_archive::internal::model::SequencePair;
-use lifeboat_archive::internal::{Consumer, ConsumerState, Pending, Sequences};
+use lifeboat_archive::internal::{Consumer, ConsumerState, Pending};
+use lifeboat_model::internal::{SequencePair, Sequences};
 
 const NAME: &str = "worker";
 

@@ -7,9 +7,9 @@ use serde_json::{Map, Value};
 use super::progress::{Layout, Progress};
 use crate::backup::undo::content::Content;
 use crate::backup::undo::filters::Matches;
-use lifeboat_archive::internal::model::config::{ConsumerConfig, RetentionPolicy, StreamConfig};
-use lifeboat_archive::internal::model::filter_patterns;
-use lifeboat_archive::internal::{Consumer, Result, Sequences};
+use lifeboat_archive::internal::{Consumer, Result};
+use lifeboat_model::internal::config::{ConsumerConfig, RetentionPolicy, StreamConfig};
+use lifeboat_model::internal::{Sequences, filter_patterns};
 
 pub(super) struct MergedConsumers {
     pub(super) live: Vec<Progress>,

@@ -12,8 +12,9 @@ use crate::backup::family::Family;
 use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::{Result, Sequences};
+use lifeboat_archive::internal::Result;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::StreamConfig;
 
 #[derive(Debug, Clone, Copy)]
 struct CopiedMessage {

@@ -5,8 +5,8 @@ use serde_json::json;
 use super::selection::Draft;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::{Carry, CounterLedger, CounterMessage, CounterRepairs};
-use lifeboat_archive::internal::model::effects::CounterLoss;
 use lifeboat_archive::internal::{Message, Result, Supplement};
+use lifeboat_model::internal::effects::CounterLoss;
 
 /// A counter that has not changed since its loss needs no increment, because its saved message returns.
 pub(super) fn find_repairs(

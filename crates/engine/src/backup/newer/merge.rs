@@ -26,9 +26,10 @@ use crate::backup::undo::values::count_deleted;
 use crate::backup::undo::{is_new_stream, model_of, refusal};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::{Consumer, Expiry, Sequences, Supplement};
+use lifeboat_archive::internal::{Consumer, Expiry, Supplement};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::effects::Meaning;
 
 pub(crate) struct Merge {
     request: MergeRequest,

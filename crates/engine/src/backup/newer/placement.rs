@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::alignment::Alignment;
 use crate::backup::undo::content::{Content, up_to};
-use lifeboat_archive::internal::{Message, Result, Sequences, Supplement};
+use lifeboat_archive::internal::{Message, Result, Supplement};
+use lifeboat_model::internal::Sequences;
 
 #[derive(Debug, Default)]
 pub(super) struct Placement {

@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::placement::Placement;
 use crate::backup::undo::content::{after, up_to};
-use lifeboat_archive::internal::model::config::ConsumerConfig;
-use lifeboat_archive::internal::{Consumer, ConsumerState, Pending, Sequences};
+use lifeboat_archive::internal::{Consumer, ConsumerState, Pending};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::ConsumerConfig;
 
 /// A server rewrites all pending messages of a consumer for each acknowledgement.
 const MAX_PENDING: u64 = 100_000;

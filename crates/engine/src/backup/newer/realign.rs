@@ -6,8 +6,9 @@ use crate::backup::family::{Family, Realignment};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::copies::SOURCE_HEADER;
-use lifeboat_archive::internal::model::effects::HeaderBlock;
-use lifeboat_archive::internal::{ConsumerState, Message, Sequences, Supplement};
+use lifeboat_archive::internal::{ConsumerState, Message, Supplement};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::HeaderBlock;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RealignmentReport {

@@ -6,9 +6,8 @@ use std::fmt;
 use super::consumers::{MergedConsumers, Misfit};
 use super::selection::{LeftOut, Obstacle};
 use crate::backup::undo::{CounterRepairs, first_of};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::effects::Meaning;
+use lifeboat_model::internal::effects::Meaning;
+use lifeboat_model::internal::{Sequences, count};
 
 #[derive(Debug, Default)]
 pub(crate) struct MergeReport {

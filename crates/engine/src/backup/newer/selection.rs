@@ -9,8 +9,9 @@ use std::collections::HashSet;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::survivors::{Arrivals, Group};
 use crate::backup::undo::values::find_fragments;
-use lifeboat_archive::internal::model::effects::{Meaning, StreamModel, Unknown};
-use lifeboat_archive::internal::{Archive, Expiry, Result, Sequences};
+use lifeboat_archive::internal::{Archive, Expiry, Result};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::{Meaning, StreamModel, Unknown};
 
 /// The rules of a stream.
 #[derive(Debug, Clone)]

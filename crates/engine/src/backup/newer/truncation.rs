@@ -7,7 +7,8 @@
 use super::alignment::Alignment;
 use crate::backup::undo::content::{Content, after, up_to};
 use crate::backup::undo::digest;
-use lifeboat_archive::internal::{Result, Sequences};
+use lifeboat_archive::internal::Result;
+use lifeboat_model::internal::Sequences;
 
 /// A client can delete the last message on purpose.
 const MIN_LOST_MESSAGES: u64 = 2;

@@ -11,7 +11,7 @@ use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
-use lifeboat_archive::internal::model::finding::{Allowances, Findings};
+use lifeboat_model::internal::finding::{Allowances, Findings};
 
 /// What a restore of an account would do.
 #[derive(Debug, Default)]

@@ -4,8 +4,8 @@
 use std::ops::RangeInclusive;
 
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::{AccountRecord, SystemRecord};
+use lifeboat_model::internal::parse_time_ns;
 
 /// The time in which one run has saved streams. A directory without a record has none.
 #[derive(Debug, Clone, Default)]

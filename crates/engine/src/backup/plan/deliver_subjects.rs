@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 const FIELD: &str = "deliver_subject";
 const RESERVED_PREFIX: &str = "$JS.EVENT.";

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::restore_plan::RestorePlan;
 use crate::jetstream::quote;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// Returns the names for the encrypted files of a directory. Restores with the same `--keep-old` take them in this order.
 pub fn encrypted_paths(directory: &Path) -> impl Iterator<Item = PathBuf> {

@@ -2,10 +2,8 @@
 //! so its name proves nothing.
 
 use lifeboat_archive::internal::Expiry;
-use lifeboat_archive::internal::model::{
-    Retention, RetentionPolicy, copy_configs, count, parse_time_ns,
-};
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_model::internal::{Retention, RetentionPolicy, copy_configs, count, parse_time_ns};
 
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::first_time_ns;

@@ -8,8 +8,8 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use lifeboat_archive::internal::Expiry;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::{Retention, count};
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{Retention, count};
 
 impl RestorePlan {
     /// Returns the number of messages that have not expired.

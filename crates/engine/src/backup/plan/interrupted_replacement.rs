@@ -11,7 +11,7 @@ use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{is_for_merge, placeholder_of};
 use crate::jetstream::absolute;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 impl RestorePlan {
     /// Says where the deleted stream is. Refuses to drop the newer messages that the replacement was asked to keep.

@@ -21,10 +21,10 @@ use crate::backup::subject_guard::{placeholder_of, saved_directories};
 use crate::backup::undo::{describe_changes, first_of, model_of, refusal};
 use crate::continuity::{first_time_ns, own_time_ns};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::stream_differences;
 use lifeboat_archive::internal::offline::{BackupFiles, Staging};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::stream_differences;
 
 /// A plan reads the existing stream to predict the merge, unless the stream is larger than this.
 const MAX_FORECAST_BYTES: u64 = 256 << 20;

@@ -15,8 +15,8 @@ use crate::links::{
     CHECK_TIMEOUT, Doubt, Flow, Lead, Link, RunningCopy, SearchBudget, Stall, StayingUpstream,
     Upstream, Verdict, describe_lagging_consumer, describe_surplus, recreation_warning,
 };
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 /// A copy that is not restored, with an upstream that exists and is kept.
 pub(crate) struct KeptLink<'a> {

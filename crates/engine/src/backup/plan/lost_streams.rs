@@ -15,10 +15,10 @@ use crate::backup::error::Result;
 use crate::backup::options::AccountRestoreOptions;
 use crate::backup::restore_marker::has_marker;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::{count, upstreams};
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::{count, upstreams};
 
 pub(crate) const NO_LONGER_EMPTY: &str = "it is no longer empty; stop its publishers";
 

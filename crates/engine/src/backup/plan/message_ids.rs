@@ -12,9 +12,9 @@ use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::{ArchiveFormat, time_text};
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{count, time_text};
 
 const KEEPS_IDS_SINCE: Version = Version::new(2, 15, 3);
 

@@ -1,7 +1,7 @@
 //! Checks the largest message of a backup against the `max_payload` of the target.
 
 use lifeboat_archive::internal::ArchiveFormat;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 use serde_json::Value;
 
 use super::restore_plan::RestorePlan;

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::{ArchiveFormat, Expiry, Message};
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::finding::topics;
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::backup::error::BackupError;
 use crate::jetstream::{ACCOUNT_CONNECTIONS, Connection, RequestError, SERVER_PING};
-use lifeboat_archive::internal::model::SubjectPattern;
+use lifeboat_model::internal::SubjectPattern;
 
 /// The calls of any restore. They name no stream, because restores also create streams with random names.
 const API_CALLS: [&str; 16] = [

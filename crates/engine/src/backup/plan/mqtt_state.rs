@@ -3,7 +3,7 @@
 
 use super::restore_plan::{Action, RestorePlan};
 use super::target_account::TargetAccount;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 const STREAM_PREFIX: &str = "$MQTT_";
 const RETAINED_MESSAGES: &str = "$MQTT_rmsgs";

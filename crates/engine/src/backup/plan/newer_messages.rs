@@ -10,10 +10,9 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::first_of;
 use crate::continuity::first_time_ns;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::config::Change;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::{count, stream_differences};
+use lifeboat_model::internal::config::Change;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{Sequences, count, stream_differences};
 
 /// The messages of an existing stream that are younger than a backup.
 struct NewerRange {

@@ -1,7 +1,7 @@
 //! Keeps the backup of one account out of another, whose users could then read it.
 
-use lifeboat_archive::internal::model::finding::{Finding, topics};
-use lifeboat_archive::internal::model::{Identity, Origin};
+use lifeboat_model::internal::finding::{Finding, topics};
+use lifeboat_model::internal::{Identity, Origin};
 
 /// Compares the account of a backup with its target. Returns nothing if they are known to be the same.
 ///

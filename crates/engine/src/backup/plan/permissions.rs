@@ -12,8 +12,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
 use crate::backup::subject_guard::placeholder_of;
 use crate::jetstream::{Connection, chunk_subjects, draw_subject};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::topics;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {

@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 use tracing::debug;
 
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamListing};
-pub use lifeboat_archive::internal::model::PLACEMENT_PROBE_PREFIX;
-use lifeboat_archive::internal::model::config::{Storage, StreamConfig};
+pub use lifeboat_model::internal::PLACEMENT_PROBE_PREFIX;
+use lifeboat_model::internal::config::{Storage, StreamConfig};
 
 /// JetStream's error number for a placement without suitable servers.
 pub(super) const NO_SUITABLE_PEERS: u32 = 10005;

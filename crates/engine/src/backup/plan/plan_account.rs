@@ -20,10 +20,10 @@ use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::{NameFilter, group_upstreams_first};
 use lifeboat_archive::internal::offline::{AccountFiles, AccountStreams, BackupFiles};
 use lifeboat_archive::internal::{DefectKind, Severity};
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{NameFilter, group_upstreams_first};
 
 /// Number of archives that are read in parallel.
 const PARALLEL_READS: usize = 8;

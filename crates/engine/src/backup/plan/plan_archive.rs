@@ -10,11 +10,11 @@ use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::{RESETS_CONSUMERS_SINCE, SERVER_PING};
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::{
     ResumedConsumer, Resumption, SourceResumption, is_mirror,
 };
 use lifeboat_archive::internal::{ArchiveFormat, Compression, Consumer, ConsumerState};
+use lifeboat_model::internal::finding::topics;
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);

@@ -25,9 +25,9 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
 use lifeboat_archive::internal::offline::raise_size_limit;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
 ///

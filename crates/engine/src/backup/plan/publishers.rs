@@ -12,9 +12,9 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::options::{IfExists, RestoreOptions};
 use crate::backup::restore_marker::has_marker;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::SubjectPattern;
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_model::internal::SubjectPattern;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// How long to listen. The archives are read meanwhile.
 const LISTEN_FOR: Duration = Duration::from_millis(250);

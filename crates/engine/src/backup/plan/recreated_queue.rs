@@ -5,12 +5,12 @@
 use super::existing_content::{ExistingContent, SavedContent};
 use crate::continuity::{sight_stream, workers_of};
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_model::internal::continuity::{
     Counts, End, Parting, Relation, Sighting, is_recreated, relate,
 };
-use lifeboat_archive::internal::model::finding::{Finding, topics};
-use lifeboat_archive::internal::model::{count, parse_time_ns};
-use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_model::internal::finding::{Finding, topics};
+use lifeboat_model::internal::{count, parse_time_ns};
 
 /// Reports the jobs of a backup that stay out of an existing queue, although nothing shows that they are done.
 pub(super) async fn find_unfinished_jobs(

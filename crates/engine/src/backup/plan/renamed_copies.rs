@@ -8,7 +8,7 @@ use super::upstream_state::{Upstream, UpstreamState};
 use crate::backup::overrides::Overrides;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 impl RestorePlan {
     /// Removes the sources of a renamed stream, unless the user has named them.

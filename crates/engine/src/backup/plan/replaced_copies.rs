@@ -16,8 +16,8 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::{
     Connection, ConsumerInfo, ConsumerList, StreamInfo, is_unused_holder, reader_of,
 };
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::parse_time_ns;
 
 /// Adds an obstacle to each restored queue whose jobs a replaced copy would take, and to its replaced copies.
 pub(crate) fn refuse_replaced_readers(

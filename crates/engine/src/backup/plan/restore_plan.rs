@@ -12,12 +12,11 @@ use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
 use crate::backup::preservation::Removal;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Allowances, Findings, Kind, topics};
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
 use lifeboat_archive::internal::offline::SourceResumption;
 use lifeboat_archive::internal::{ArchiveFormat, Consumer, Expiry};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_model::internal::{Retention, RetentionPolicy, Sequences};
 
 /// What a restore would do.
 #[derive(Debug, Clone)]

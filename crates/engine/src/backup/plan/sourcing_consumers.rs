@@ -6,7 +6,7 @@ use super::deliver_subjects::unused_subject;
 use super::restore_plan::RestorePlan;
 use crate::jetstream::serves_source;
 use crate::links::{Reader, describe_lagging_consumer};
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 impl RestorePlan {
     /// Describes the restored stream as the copy of a queue.

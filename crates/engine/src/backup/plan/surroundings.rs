@@ -12,7 +12,7 @@ use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// Adds obstacles and notes to the plans. Returns those that belong to no single stream.
 pub(crate) async fn check_surroundings(

@@ -24,8 +24,8 @@ use crate::links::{
     Recollection, Restart, RestoredUpstream, RunningCopy, SearchBudget, Upstream, Verdict,
     recreation_warning, restart_source,
 };
-use lifeboat_archive::internal::model::continuity::LastCopied;
-use lifeboat_archive::internal::model::finding::{Finding, topics};
+use lifeboat_model::internal::continuity::LastCopied;
+use lifeboat_model::internal::finding::{Finding, topics};
 
 /// A restored stream and a copy of it that survives.
 pub(crate) struct Survivor<'a> {

@@ -16,10 +16,10 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::links::{CHECK_TIMEOUT, Doubt, Reader, SearchBudget, Verdict};
-use lifeboat_archive::internal::model::continuity::LastCopied;
-use lifeboat_archive::internal::model::copy_configs;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
+use lifeboat_model::internal::continuity::LastCopied;
+use lifeboat_model::internal::copy_configs;
+use lifeboat_model::internal::finding::topics;
 
 pub(super) const MAX_CONCURRENT: usize = 16;
 

@@ -17,7 +17,7 @@ use crate::jetstream::{
     StreamInfo, StreamListing,
 };
 use crate::links::RunningCopy;
-use lifeboat_archive::internal::model::{Origin, SubjectTree, upstream_configs};
+use lifeboat_model::internal::{Origin, SubjectTree, upstream_configs};
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.
 const IDENTITIES_SINCE_LEVEL: u64 = 5;

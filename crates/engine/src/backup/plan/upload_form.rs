@@ -6,7 +6,7 @@
 //! message archive, the server counts only the larger of the two sizes.
 
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 use serde_json::{Map, Value};
 
 use crate::backup::stream_backup::StreamBackup;

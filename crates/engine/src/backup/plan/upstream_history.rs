@@ -9,11 +9,10 @@ use crate::backup::stream_backup::StreamBackup;
 
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_model::internal::continuity::{
     CopiedContent, Fit, LastCopied, Mark, SavedUpstream, UpstreamStart,
 };
-use lifeboat_archive::internal::model::{StoredMessage, copy_configs, parse_time_ns};
+use lifeboat_model::internal::{Sequences, StoredMessage, copy_configs, parse_time_ns};
 
 fn as_upstream(backup: &StreamBackup) -> SavedUpstream {
     let manifest = backup.files.manifest.as_ref();

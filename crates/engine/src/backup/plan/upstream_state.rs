@@ -11,7 +11,7 @@ use crate::links::{
     StayingUpstream, Verdict, describe_copy_doubt, describe_lagging_consumer, recreation_warning,
     restart_source,
 };
-use lifeboat_archive::internal::model::continuity::{CopyDoubt, LastCopied};
+use lifeboat_model::internal::continuity::{CopyDoubt, LastCopied};
 
 /// An upstream of a restored stream.
 pub(super) struct Upstream<'a> {

@@ -6,8 +6,8 @@ use super::pairing::Pairing;
 use super::record::read;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::filter_patterns;
-use lifeboat_archive::internal::{Consumer, Result, Sequences};
+use lifeboat_archive::internal::{Consumer, Result};
+use lifeboat_model::internal::{Sequences, filter_patterns};
 
 pub(super) struct Progress<'a> {
     pub(super) running: &'a StreamBackup,

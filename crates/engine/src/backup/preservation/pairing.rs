@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use super::record::{Record, read};
 use super::upstreams::Links;
 use crate::backup::stream_backup::StreamBackup;
+use lifeboat_archive::internal::Result;
 use lifeboat_archive::internal::offline::message_digest;
-use lifeboat_archive::internal::{Result, Sequences};
+use lifeboat_model::internal::Sequences;
 
 /// The number of sequences that are first compared by one digest.
 const RANGE_LENGTH: u64 = 4096;

@@ -8,7 +8,8 @@ use super::pairing::Pairing;
 use super::record::{Origin, Record, hash, read};
 use super::upstreams::Links;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::{Result, Sequences};
+use lifeboat_archive::internal::Result;
+use lifeboat_model::internal::Sequences;
 
 /// What two stored messages share if they are one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]

@@ -5,7 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::SOURCE_HEADER;
 use lifeboat_archive::internal::offline::content_digest;
-use lifeboat_archive::internal::{Message, Result, Sequences};
+use lifeboat_archive::internal::{Message, Result};
+use lifeboat_model::internal::Sequences;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Record {

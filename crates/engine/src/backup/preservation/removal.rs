@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lifeboat_archive::internal::model::{count, list_names};
+use lifeboat_model::internal::{count, list_names};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Removal {

@@ -6,10 +6,10 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::*;
-use lifeboat_archive::internal::model::SequencePair;
 use lifeboat_archive::internal::{
-    ConsumerState, Message, MessageArchiveWriter, Pending, Sequences, StreamState,
+    ConsumerState, Message, MessageArchiveWriter, Pending, StreamState,
 };
+use lifeboat_model::internal::{SequencePair, Sequences};
 
 #[derive(Clone)]
 struct Stored {

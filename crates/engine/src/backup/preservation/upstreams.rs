@@ -10,9 +10,10 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::{SOURCE_HEADER, UpstreamName};
 use crate::jetstream::{Connection, read_messages};
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::offline::SourcePositions;
-use lifeboat_archive::internal::{Message, Sequences};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// The most other messages of a running upstream that are read in search of moved ones.
 const MAX_SEARCHED: u64 = 100_000;

@@ -9,10 +9,9 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::model_of;
-use lifeboat_archive::internal::model::RetentionPolicy;
-use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::model::filter_patterns;
-use lifeboat_archive::internal::{Consumer, Expiry, Sequences};
+use lifeboat_archive::internal::{Consumer, Expiry};
+use lifeboat_model::internal::effects::Meaning;
+use lifeboat_model::internal::{RetentionPolicy, Sequences, filter_patterns};
 
 /// A number of messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -15,10 +15,11 @@ use crate::backup::newer::{Merge, MergeRequest, has_parted};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::{Content, after, up_to};
 use crate::copies::SOURCE_HEADER;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::effects::HeaderBlock;
 use lifeboat_archive::internal::offline::write_changed;
-use lifeboat_archive::internal::{Message, Sequences, Supplement};
+use lifeboat_archive::internal::{Message, Supplement};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::effects::HeaderBlock;
 
 /// What a stream gets back.
 pub(super) struct Gathered {

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 const LIMITS: [&str; 4] = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_age"];
 

@@ -17,10 +17,9 @@ use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::group_by_upstreams;
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Sequences, group_by_upstreams};
 
 /// The number of streams that are read at the same time.
 const PARALLEL_READS: usize = 8;

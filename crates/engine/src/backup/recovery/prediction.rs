@@ -8,9 +8,8 @@ use crate::backup::error::Result;
 use crate::backup::newer::{MergeReport, Merged};
 use crate::backup::overrides::Overrides;
 use crate::backup::undo::refusal;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::time_text;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{count, time_text};
 
 const NANOSECONDS: i64 = 1_000_000_000;
 

@@ -24,9 +24,9 @@ use crate::backup::preservation::{Removal, Replacement, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::finding::{Kind, topics};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Kind, topics};
 
 /// A copy takes 15 to 35 seconds to notice that its upstream was replaced (measured on 2.15.1), and a restored one connects at once.
 /// So a copy up to this size is replaced even if it fits, unless it has publishers of its own.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::backup::options::RestoreOptions;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::finding::Allowances;
+use lifeboat_model::internal::finding::Allowances;
 
 #[derive(Clone, Copy)]
 pub struct RecoveryRequest<'a> {

@@ -4,9 +4,9 @@ use super::events::{Arrival, Timeline};
 use super::publication::{Choice, Publication, Role};
 use super::situation::Situation;
 use crate::backup::undo::{Carry, CounterLedger};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::effects::{Amount, CounterLoss};
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::{Amount, CounterLoss};
+use lifeboat_model::internal::finding::topics;
 
 pub(super) fn choose(situation: &Situation<'_>) -> Choice {
     let mut choice = Choice::new(situation);

@@ -2,7 +2,7 @@
 
 use crate::backup::undo::{CounterMessage, MessageId};
 use lifeboat_archive::internal::Message;
-use lifeboat_archive::internal::model::effects::{Envelope, Meaning, ObjectMeta, is_deletion};
+use lifeboat_model::internal::effects::{Envelope, Meaning, ObjectMeta, is_deletion};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {

@@ -6,8 +6,8 @@ use super::entry::{Entry, Place};
 use super::publication::{Choice, Publication, Role};
 use super::situation::Situation;
 use crate::backup::undo::MessageId;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::effects::{Meaning, Replay, StreamModel};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::{Meaning, Replay, StreamModel};
 
 /// Recognizes the saved messages that the stream has.
 pub(super) struct Recognizer {

@@ -44,11 +44,11 @@ use super::save::backup_stream::back_up_replaced;
 use super::stream_backup::StreamBackup;
 use super::undo::refusal;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::continuity::StreamKind;
-use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::model::finding::topics;
 use lifeboat_archive::internal::offline::mark_replaced;
-use lifeboat_archive::internal::time_text;
+use lifeboat_model::internal::continuity::StreamKind;
+use lifeboat_model::internal::effects::Meaning;
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::time_text;
 
 pub use options::{BucketKind, RepublishOptions, Undo};
 pub use summary::{RepublishSummary, ValueCounts};

@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 use super::entry::Entry;
 use super::options::{BucketKind, Undo};
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::model::{SubjectPattern, SubjectTree};
+use lifeboat_model::internal::effects::Meaning;
+use lifeboat_model::internal::{SubjectPattern, SubjectTree};
 
 /// Each name stands for its index in [`Undo::names`].
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ use super::summary::ValueCounts;
 use super::upload::Upload;
 use super::values::{Decision, decide_undo, describe_unmatched};
 use crate::backup::undo::marked;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 pub(super) fn choose(situation: &Situation<'_>, run: &Upload) -> Choice {
     let mut choice = Choice::new(situation);

@@ -7,7 +7,7 @@ use super::situation::Situation;
 use super::summary::RepublishSummary;
 use crate::backup::error::Result;
 use crate::backup::undo::refusal;
-use lifeboat_archive::internal::model::effects::{
+use lifeboat_model::internal::effects::{
     Amount, Effect, Envelope, Meaning, Present, Reception, Rejection, Removal, Unknown,
 };
 

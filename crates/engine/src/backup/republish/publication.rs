@@ -4,7 +4,7 @@ use super::entry::{Entry, Place};
 use super::situation::Situation;
 use super::summary::RepublishSummary;
 use crate::backup::undo::marked;
-use lifeboat_archive::internal::model::effects::{Envelope, HeaderBlock};
+use lifeboat_model::internal::effects::{Envelope, HeaderBlock};
 
 /// What is published, and what is left out.
 #[derive(Debug)]

@@ -25,9 +25,9 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::Stop;
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::{Pipeline, RequestError};
-use lifeboat_archive::internal::model::count;
-use lifeboat_archive::internal::model::finding::topics;
-use lifeboat_archive::internal::{ArchiveError, Sequences, VisitStop};
+use lifeboat_archive::internal::{ArchiveError, VisitStop};
+use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::{Sequences, count};
 
 /// The number of messages that are read in advance.
 const MESSAGES_AHEAD: usize = 16;

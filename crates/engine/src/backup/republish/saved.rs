@@ -9,7 +9,7 @@ use super::options::RepublishOptions;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::model::effects::{Meaning, ObjectPart};
+use lifeboat_model::internal::effects::{Meaning, ObjectPart};
 
 #[derive(Debug, Default)]
 pub(super) struct SavedEntries {

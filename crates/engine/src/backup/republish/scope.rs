@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::entry::Entry;
 use super::names::Names;
 use lifeboat_archive::internal::Message;
-use lifeboat_archive::internal::model::effects::{Meaning, ObjectPart, StreamModel, exact_header};
 use lifeboat_archive::internal::offline::content_digest;
+use lifeboat_model::internal::effects::{Meaning, ObjectPart, StreamModel, exact_header};
 
 const OBJECT_NAMES: &str = "$O.*.M.>";
 

@@ -12,7 +12,7 @@ use super::situation::Situation;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
 use crate::jetstream::{Acknowledgement, Connection, ExactPublisher, RequestError, Route};
-use lifeboat_archive::internal::model::effects::is_deletion;
+use lifeboat_model::internal::effects::is_deletion;
 
 /// JetStream's error numbers for a subject whose last message is not the expected one.
 const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];

@@ -18,8 +18,8 @@ use crate::backup::undo::{is_new_stream, model_of};
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::internal::Expiry;
-use lifeboat_archive::internal::model::effects::{Meaning, StreamModel};
-use lifeboat_archive::internal::model::{SubjectPattern, filter_patterns};
+use lifeboat_model::internal::effects::{Meaning, StreamModel};
+use lifeboat_model::internal::{SubjectPattern, filter_patterns};
 
 pub(super) struct Situation<'a> {
     pub(super) options: &'a RepublishOptions,

@@ -14,9 +14,9 @@ use super::scope::Scope;
 use crate::backup::blocking::{ChunkReader, join};
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, ReadAhead, RequestError, SnapshotOptions, StreamInfo};
-use lifeboat_archive::internal::model::SubjectPattern;
-use lifeboat_archive::internal::model::effects::Meaning;
-use lifeboat_archive::internal::{Archive, Message, Sequences};
+use lifeboat_archive::internal::{Archive, Message};
+use lifeboat_model::internal::effects::Meaning;
+use lifeboat_model::internal::{Sequences, SubjectPattern};
 
 /// A single read costs the server as much as this many messages or KiB in a snapshot (measured).
 const READ_COST: u64 = 10;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use lifeboat_archive::internal::model::finding::Findings;
+use lifeboat_model::internal::finding::Findings;
 
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RepublishSummary {

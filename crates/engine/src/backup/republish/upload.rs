@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashSet};
 use super::scope::Scope;
 use super::stored::Reader;
 use crate::jetstream::{Connection, NameLock, RequestError};
-use lifeboat_archive::internal::model::effects::{Meaning, ObjectPart};
+use lifeboat_model::internal::effects::{Meaning, ObjectPart};
 
 /// The length of the IDs that clients give to objects.
 const ID_LENGTH: usize = 22;

@@ -9,7 +9,7 @@ use super::publication::{Choice, Publication, Role, ValueChange};
 use super::situation::{Situation, Versions};
 use super::summary::ValueCounts;
 use lifeboat_archive::internal::TTL_HEADER;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// What happens to a key or an object.
 #[derive(Debug, Clone, Copy)]

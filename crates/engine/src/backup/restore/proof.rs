@@ -19,8 +19,8 @@ use crate::backup::plan::placement::Placement;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::{NO_TIER, placeholder_of};
 use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning};
-use lifeboat_archive::internal::model::config::StreamConfig;
 use lifeboat_archive::internal::{StreamMeta, empty_message_archive, empty_tar};
+use lifeboat_model::internal::config::StreamConfig;
 
 /// How long the upload of the empty stream may take, and so may its deletion.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);

@@ -24,7 +24,7 @@ use crate::backup::restore_job::Stop;
 use crate::backup::slots::Slots;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The result of an account restore.
 #[derive(Debug, Default)]

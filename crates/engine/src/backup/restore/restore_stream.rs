@@ -24,7 +24,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::finding::topics;
 
 /// Restores the stream of a backup.
 ///

@@ -21,8 +21,8 @@ use crate::backup::plan::upload_form::{SizeLimit, lift_size_limit};
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::config::sources_mut;
 use lifeboat_archive::internal::offline::SourcePositions;
+use lifeboat_model::internal::config::sources_mut;
 
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long sources may take to connect to their upstreams.

@@ -20,7 +20,7 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// How often the unchanged stream is sent, because a rejection can be temporary.
 const UNCHANGED_ATTEMPTS: u32 = 2;

@@ -20,8 +20,8 @@ use crate::jetstream::Connection;
 use lifeboat_archive::internal::compat::remarks::{
     COUNTS_DIFFER, MAY_BE_CUT_OFF, NOT_LISTED, is_about_listing,
 };
-use lifeboat_archive::internal::model::Identity;
 use lifeboat_archive::internal::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
+use lifeboat_model::internal::Identity;
 
 /// Backs up an account to a directory.
 ///

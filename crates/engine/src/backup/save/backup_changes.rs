@@ -27,11 +27,11 @@ use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{Unreplaced, sight_stream};
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::accident::Damage;
 use lifeboat_archive::internal::offline::{
     AccountRecord, BackupFiles, StreamRecord, replace_messages, sha256,
 };
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::accident::Damage;
 
 /// The number of streams whose leaders are asked about removed messages at the same time.
 const MAX_CONCURRENT: usize = 128;

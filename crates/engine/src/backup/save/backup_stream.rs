@@ -27,9 +27,9 @@ use crate::backup::sizes::learn_from_archive;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{Manifest, Staging};
 use lifeboat_archive::internal::{Archive, ArchiveError};
+use lifeboat_model::internal::count;
 
 /// Backs up a stream to a new directory.
 ///

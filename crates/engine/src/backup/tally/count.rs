@@ -17,10 +17,10 @@ use crate::backup::undo::content::Content;
 use crate::backup::undo::{MAX_MARK_BYTES, MessageId, digest};
 use crate::copies::SourcePosition;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::effects::publisher_id_of;
-use lifeboat_archive::internal::model::stream_differences;
-use lifeboat_archive::internal::{Message, Sequences};
+use lifeboat_archive::internal::Message;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::effects::publisher_id_of;
+use lifeboat_model::internal::{Sequences, stream_differences};
 
 /// The side of the snapshot in a join. The sources follow.
 const SNAPSHOT: usize = 0;

@@ -18,9 +18,10 @@ use crate::backup::undo::survivors::{Arrivals, Group};
 use crate::backup::undo::values::find_fragments;
 use crate::backup::undo::{CounterLedger, CounterMessage, digest, is_new_stream, original_time_ns};
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::continuity::{EXPIRY_SKEW_NS, Rules};
-use lifeboat_archive::internal::model::effects::{CounterLoss, Meaning, StreamModel};
-use lifeboat_archive::internal::{Expiry, Sequences};
+use lifeboat_archive::internal::Expiry;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Rules};
+use lifeboat_model::internal::effects::{CounterLoss, Meaning, StreamModel};
 
 #[derive(Debug, Default)]
 pub(super) struct Fates {

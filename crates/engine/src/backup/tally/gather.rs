@@ -20,8 +20,8 @@ use crate::backup::slots::Slots;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::{BackupFiles, Staging};
+use lifeboat_model::internal::Sequences;
 
 /// How long a restored copy gets to catch up with its upstreams.
 const COPY_TIMEOUT: Duration = Duration::from_secs(20);

@@ -14,8 +14,8 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::filters::Matches;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::model::parse_time_ns;
-use lifeboat_archive::internal::{Consumer, Sequences};
+use lifeboat_archive::internal::Consumer;
+use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 pub(super) struct Work<'a> {
     source: &'a Source,

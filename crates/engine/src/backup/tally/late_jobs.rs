@@ -9,7 +9,8 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::filters::Matches;
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::{Consumer, ConsumerState, Sequences};
+use lifeboat_archive::internal::{Consumer, ConsumerState};
+use lifeboat_model::internal::Sequences;
 
 /// Returns the consumers of a snapshot, with counts that fit its messages. `later` are the reports after the snapshot.
 pub(super) fn read_consumers(
@@ -58,7 +59,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use lifeboat_archive::internal::Pending;
-    use lifeboat_archive::internal::model::SequencePair;
+    use lifeboat_model::internal::SequencePair;
 
     use super::*;
 

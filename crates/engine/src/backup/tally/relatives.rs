@@ -10,10 +10,10 @@ use serde_json::{Map, Value};
 
 use super::result::SourceKind;
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::effects::StreamModel;
-use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::MessageFilter;
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::effects::StreamModel;
+use lifeboat_model::internal::parse_time_ns;
 
 /// A running mirror or upstream.
 pub(super) struct Relative<'a> {

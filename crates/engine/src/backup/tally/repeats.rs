@@ -9,7 +9,8 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::{Content, up_to};
 use crate::backup::undo::filters::Matches;
-use lifeboat_archive::internal::{Consumer, Sequences};
+use lifeboat_archive::internal::Consumer;
+use lifeboat_model::internal::Sequences;
 
 /// Where the stream has the messages of a source.
 #[derive(Debug, Clone, Default)]

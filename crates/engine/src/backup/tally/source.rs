@@ -5,8 +5,8 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::{MessageFilter, is_mirror};
+use lifeboat_model::internal::Sequences;
 
 pub(super) struct Source {
     pub(super) kind: SourceKind,

@@ -1,7 +1,8 @@
 //! Some messages of an archive.
 
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::{Archive, Message, MessageTotals, Result, Sequences};
+use lifeboat_archive::internal::{Archive, Message, MessageTotals, Result};
+use lifeboat_model::internal::Sequences;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Content<'a> {

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::identity::{marked, original_time_ns};
 use super::wording::first_of;
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::model::effects::{
+use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_model::internal::effects::{
     CounterHistory, CounterLoss, HeaderBlock, LostTotal, Reading,
 };
-use lifeboat_archive::internal::model::{count, parse_time_ns};
-use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_model::internal::{count, parse_time_ns};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CounterMessage {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::content::Content;
-use lifeboat_archive::internal::model::{SubjectTree, filter_patterns};
-use lifeboat_archive::internal::{Consumer, Result, Sequences};
+use lifeboat_archive::internal::{Consumer, Result};
+use lifeboat_model::internal::{Sequences, SubjectTree, filter_patterns};
 
 const EVERYTHING: &str = ">";
 

@@ -1,5 +1,5 @@
 //! What the commands share that add the messages of a backup to a running stream: `--keep-newer`, `republish`, and the restores
-//! of keys and objects. The tally counts their result with the same code. They take every rule about limits and headers from [`lifeboat_archive::internal::model::effects`].
+//! of keys and objects. The tally counts their result with the same code. They take every rule about limits and headers from [`lifeboat_model::internal::effects`].
 
 pub(super) mod content;
 mod counters;

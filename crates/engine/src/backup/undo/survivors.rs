@@ -4,8 +4,9 @@ use std::collections::HashSet;
 
 use super::content::Content;
 use super::identity::digest;
-use lifeboat_archive::internal::model::effects::{Amount, Replaced, Replay, Rollup, StreamModel};
-use lifeboat_archive::internal::{Message, Result, Sequences};
+use lifeboat_archive::internal::{Message, Result};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::{Amount, Replaced, Replay, Rollup, StreamModel};
 
 /// Messages that arrive at a stream, group after group.
 pub(crate) struct Arrivals<'a> {

@@ -5,9 +5,8 @@ use std::fmt::Display;
 use serde_json::{Map, Value};
 
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::internal::model::Change;
-use lifeboat_archive::internal::model::effects::StreamModel;
-use lifeboat_archive::internal::model::list_first;
+use lifeboat_model::internal::effects::StreamModel;
+use lifeboat_model::internal::{Change, list_first};
 
 /// The most items that a sentence names.
 const MAX_NAMED: usize = 10;

@@ -8,8 +8,8 @@ use crate::continuity::{own_time_ns, rules_of};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
 use crate::links::judge::{Comparison, Fork};
-use lifeboat_archive::internal::model::continuity::{CopyDoubt, Fit, LastCopied};
-use lifeboat_archive::internal::model::{Identity, Life, StoredMessage, parse_time_ns};
+use lifeboat_model::internal::continuity::{CopyDoubt, Fit, LastCopied};
+use lifeboat_model::internal::{Identity, Life, StoredMessage, parse_time_ns};
 
 /// The most messages that are compared besides the anchors. In a large stream, each makes the server load a block.
 const SMALL_BYTES: u64 = 16 << 20;

@@ -4,8 +4,8 @@ use serde_json::{Map, Value};
 
 use crate::copies::{STARTS, UpstreamName, filters_of};
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::internal::model::continuity::Rules;
-use lifeboat_archive::internal::model::{
+use lifeboat_model::internal::continuity::Rules;
+use lifeboat_model::internal::{
     Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,
 };
 

@@ -19,7 +19,7 @@ use super::result::{Action, Case, NodeState, Triage, Verdict};
 use super::run::conclude;
 use super::situation::Situation;
 use crate::audit::{SystemBackups, SystemKind, audit_observation};
-use lifeboat_archive::internal::model::{Origin, SystemFilter};
+use lifeboat_model::internal::{Origin, SystemFilter};
 
 /// The name of a recording, and the case of each of its streams.
 type Scene = (&'static str, &'static [(&'static str, Case)]);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::journal::{Journal, RepairState, StreamRecord};
 use crate::triage::evidence::{BackupPlace, LostPosition, Remedy};
 use crate::triage::result::{Case, Step, StreamTriage, Triage};
-use lifeboat_archive::internal::model::accident::{Damage, Figure};
-use lifeboat_archive::internal::model::finding::topics;
+use lifeboat_model::internal::accident::{Damage, Figure};
+use lifeboat_model::internal::finding::topics;
 
 /// How long the repairs wait for streams whose servers are still settling, so that one plan has all of them.
 const SETTLING: Duration = Duration::from_secs(30);

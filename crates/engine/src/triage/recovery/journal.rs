@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::backup::Bounds;
 use crate::triage::evidence::BackupPlace;
 use crate::triage::result::{Action, Case, Condition, Step, StreamTriage, Triage};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::parse_time_ns;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Journal {

@@ -11,7 +11,7 @@ use proptest::test_runner::RngSeed;
 use super::entries::{CopiedEntry, Entry, UpstreamEntries};
 use super::realignment::{CopyContent, Realignment};
 use super::tail::{BackupEnd, Tail};
-use lifeboat_archive::internal::Sequences;
+use lifeboat_model::internal::Sequences;
 use model::{Copy, Reader, Upstream, time_of};
 
 #[derive(Debug, Clone, Copy)]

@@ -21,9 +21,9 @@ use crate::backup::plan::upload_form::{SizeLimit, StreamSize, reservation_of, st
 use crate::backup::stream_backup::StreamBackup;
 use crate::jetstream::StreamInfo;
 use crate::survey::RollCall;
-use lifeboat_archive::internal::model::config::Storage;
-use lifeboat_archive::internal::model::finding::{Findings, topics};
-use lifeboat_archive::internal::model::upstreams;
+use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::upstreams;
 
 /// What concerns the streams of a restore together.
 #[derive(Debug, Default)]

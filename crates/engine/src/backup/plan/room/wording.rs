@@ -5,7 +5,7 @@ use bytesize::ByteSize;
 use super::fit::{Amount, Doubt, Excess, Measure, Resource, Shortage, tier_name};
 use crate::backup::plan::placement::{PLACEMENT_PROBE_PREFIX, Placement};
 use crate::backup::plan::restore_plan::RestorePlan;
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 pub(super) const UNCERTAIN_LIMIT: &str = "room may be short, and the cluster chooses its servers, so it is unknown whether it gets its max_bytes";
 

@@ -19,8 +19,8 @@ use crate::backup::save::preflight::fetch_info;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
 use crate::links::{Extent, Handover, Lead, Link, find_next_copied};
-use lifeboat_archive::internal::model::copy_configs;
 use lifeboat_archive::internal::offline::{Manifest, is_mirror};
+use lifeboat_model::internal::copy_configs;
 
 /// A stream that copies another one.
 struct SavedLink {

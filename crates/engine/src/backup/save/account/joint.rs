@@ -12,8 +12,8 @@ use super::run::AccountRun;
 use super::stream_saver::SharedSlots;
 use crate::copies::{StreamKey, UpstreamName};
 use crate::jetstream::StreamInfo;
-use lifeboat_archive::internal::model::group_by_upstreams;
 use lifeboat_archive::internal::offline::Manifest;
+use lifeboat_model::internal::group_by_upstreams;
 
 /// The number of accounts that send requests at the same time.
 const PARALLEL_ACCOUNTS: usize = 16;

@@ -16,8 +16,8 @@ use crate::backup::save::repair::is_queue;
 use crate::copies::UpstreamName;
 use crate::jetstream::{Connection, ConsumerInfo, Load, StreamInfo};
 use lifeboat_archive::internal::is_valid_name;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::AccountCounts;
+use lifeboat_model::internal::NameFilter;
 
 /// The streams of the account, and which of them to back up.
 pub(crate) struct StreamSelection {

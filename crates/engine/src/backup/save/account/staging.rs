@@ -8,11 +8,11 @@ use glob::Pattern;
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use lifeboat_archive::internal::model::NameFilter;
 use lifeboat_archive::internal::offline::{
     self, AccountFiles, AccountRecord, AccountStreams, OfflineError, Staging, commit_directory,
     remove_abandoned, resumable_path,
 };
+use lifeboat_model::internal::NameFilter;
 
 /// A locked directory: a hidden one for a new backup, or that of a finished backup to which streams are added.
 pub(crate) struct AccountStaging {

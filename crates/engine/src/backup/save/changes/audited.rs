@@ -5,10 +5,10 @@ use serde_json::json;
 use super::baseline::{Baseline, DirectoryFacts};
 use super::holdings::Holdings;
 use super::value_collector::{READ_VALUES, ValueCollector};
-use lifeboat_archive::internal::model::continuity::Rules;
-use lifeboat_archive::internal::model::parse_time_ns;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{Consumer, Expiry, Level, Message, Scan};
+use lifeboat_model::internal::continuity::Rules;
+use lifeboat_model::internal::parse_time_ns;
 
 /// Returns the sequence after which a backup can have only reserved those that were used while it ran. Its last time is then that
 /// of its last message, and the stream can still have younger ones at those sequences.

@@ -10,10 +10,11 @@ use super::holdings::Holdings;
 use crate::backup::save::preflight::SourceState;
 use crate::continuity::last_values::LastValues;
 use crate::jetstream::{KnownSequences, StreamState};
-use lifeboat_archive::internal::model::continuity::StreamKind;
-use lifeboat_archive::internal::model::{Retention, is_short_lived, parse_time_ns};
 use lifeboat_archive::internal::offline::sha256;
-use lifeboat_archive::internal::{Sequences, sequences_as_text};
+use lifeboat_model::internal::continuity::StreamKind;
+use lifeboat_model::internal::{
+    Retention, Sequences, is_short_lived, parse_time_ns, sequences_as_text,
+};
 
 /// How much the creation times differ that the servers of a cluster report for one stream.
 const CREATION_JITTER_NS: i64 = 1_000_000_000;

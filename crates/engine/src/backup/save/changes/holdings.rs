@@ -9,10 +9,11 @@ use super::worker::{ConsumerSummary, Worker};
 use crate::continuity::{concealed, digest_of_limits};
 use crate::copies::topology_of;
 use crate::jetstream::is_lasting;
-use lifeboat_archive::internal::model::continuity;
-use lifeboat_archive::internal::model::{Retention, SequencePair, parse_time_ns};
+use lifeboat_archive::internal::Scan;
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
-use lifeboat_archive::internal::{Scan, Sequences, sequences_as_text};
+use lifeboat_model::internal::{
+    Retention, SequencePair, Sequences, continuity, parse_time_ns, sequences_as_text,
+};
 
 /// The number of messages whose times are kept for each `max_age`.
 const STAMPS_PER_AGE: u64 = 8;
@@ -38,7 +39,7 @@ pub(crate) struct Holdings {
     pub(super) bytes: Option<u64>,
     pub(super) subjects: Option<u64>,
     /// The number of messages of a bucket that were removed while it was read. Each can have been the last of one of these subjects.
-    #[serde(skip_serializing_if = "lifeboat_archive::internal::model::is_zero")]
+    #[serde(skip_serializing_if = "lifeboat_model::internal::is_zero")]
     pub(super) vanished: u64,
     /// The number of its messages and its last sequence, when its subjects were counted.
     #[serde(skip)]

@@ -39,10 +39,10 @@ use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{sight_stream, workers_of};
 use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::Sighting;
 use lifeboat_archive::internal::offline::{Manifest, Staging};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::Sighting;
 
 /// The time in which a new leader applies its log.
 const APPLY_TIME: Duration = Duration::from_secs(2);

@@ -2,8 +2,8 @@
 
 use crate::continuity::Inquiry;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{Certainty, Doubt, Ledger, Probe, Sighting};
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{Certainty, Doubt, Ledger, Probe, Sighting};
 
 /// What a stream has lost, although its configuration does not remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use crate::backup::save::repair::{Additions, Remarks, read_increment, write_incr
 use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::Sequences;
 use lifeboat_archive::internal::offline::{SourcePositions, Staging};
+use lifeboat_model::internal::Sequences;
 
 /// A stream before its messages are read.
 pub(super) struct Source {

@@ -5,11 +5,9 @@ use serde_json::Value;
 use super::holdings::Holdings;
 use crate::continuity::{counts_of, is_same_consumer, sight_consumer};
 use crate::jetstream::{ConsumerInfo, CreationTimes, StreamInfo, is_lasting};
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{
-    LostPosition, SavedPosition, find_lost_position,
-};
-use lifeboat_archive::internal::model::{SequencePair, parse_time_ns};
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{LostPosition, SavedPosition, find_lost_position};
+use lifeboat_model::internal::{SequencePair, parse_time_ns};
 
 /// A running stream, and which creation times of its consumers are evidence.
 #[derive(Clone, Copy)]

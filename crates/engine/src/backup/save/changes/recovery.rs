@@ -4,8 +4,8 @@ use super::baseline::Baseline;
 use super::positions::ConsumerSite;
 use crate::continuity::{ask_about_history, is_same_consumer, sight_stream};
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{LostPosition, Relation, is_recreated};
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{LostPosition, Relation, is_recreated};
 
 /// What a stream is known to have again of an earlier backup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! Turns the stored form of a backup or a point into a sighting.
 
 use super::baseline::Baseline;
-use lifeboat_archive::internal::model::continuity::{Counts, EarlierLimits, End, Mark, Sighting};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::continuity::{Counts, EarlierLimits, End, Mark, Sighting};
+use lifeboat_model::internal::parse_time_ns;
 
 impl Baseline {
     pub(crate) fn is_point(&self) -> bool {

@@ -6,12 +6,13 @@ use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
 use crate::jetstream::Connection;
-use lifeboat_archive::internal::model::accident::Damage;
-use lifeboat_archive::internal::model::continuity::{
+use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
+use lifeboat_archive::internal::{Expiry, Level};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::continuity::{
     Mark, Relation, Sighting, is_expiry_skew, is_recreated, relate,
 };
-use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
-use lifeboat_archive::internal::{Expiry, Level, Sequences};
 
 impl Baseline {
     /// Keeps the earlier consumers that did not respond. Returns those that are gone, or have lost their position.

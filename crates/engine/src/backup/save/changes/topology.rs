@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::baseline::Baseline;
 use crate::copies::UpstreamName;
-use lifeboat_archive::internal::model::config::StreamConfig;
+use lifeboat_model::internal::config::StreamConfig;
 
 impl Baseline {
     /// Returns the stream of the same account that this one mirrors.

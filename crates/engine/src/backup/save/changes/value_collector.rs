@@ -10,10 +10,10 @@ use crate::continuity::last_values::{
     LastValues, Run, chunks_of, ends_history, is_marker, store_of, subject_digest,
 };
 use crate::jetstream::SUBJECTS_PER_PAGE;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::continuity::Rules;
-use lifeboat_archive::internal::model::effects::Rollup;
-use lifeboat_archive::internal::{Expiry, Message, Sequences};
+use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_model::internal::continuity::Rules;
+use lifeboat_model::internal::effects::Rollup;
+use lifeboat_model::internal::{Retention, Sequences};
 
 /// The number of subjects that a point stores.
 pub(super) const STORED_VALUES: usize = 256;

@@ -6,9 +6,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::SourceState;
 use crate::continuity::sight_stream;
 use crate::jetstream::{Connection, StreamInfo};
-use lifeboat_archive::internal::Sequences;
-use lifeboat_archive::internal::model::continuity::{Mark, is_recreated};
-use lifeboat_archive::internal::model::parse_time_ns;
+use lifeboat_model::internal::continuity::{Mark, is_recreated};
+use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 /// The number of earlier messages that are requested until one still exists.
 const MAX_WITNESSES: usize = 16;

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::Consumer;
-use lifeboat_archive::internal::model::{SequencePair, filter_subjects, parse_time_ns};
+use lifeboat_model::internal::{SequencePair, filter_subjects, parse_time_ns};
 
 /// A consumer, from a server or an archive.
 #[derive(Clone, Copy)]

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
-use lifeboat_archive::internal::model::StoredMessage;
-use lifeboat_archive::internal::{ArchiveError, Message, Sequences, Supplement};
+use lifeboat_archive::internal::{ArchiveError, Message, Supplement};
+use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The number of missing parts that are named.
 const MAX_NAMED: usize = 20;

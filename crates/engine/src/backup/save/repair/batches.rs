@@ -5,9 +5,9 @@
 use super::merge::Repair;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::fetch_info;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::config::allows_batches;
-use lifeboat_archive::internal::{Message, Sequences};
+use lifeboat_archive::internal::Message;
+use lifeboat_model::internal::config::allows_batches;
+use lifeboat_model::internal::{Retention, Sequences};
 
 /// How often the messages that were published meanwhile are read, if keys are replaced before they are.
 const MAX_ROUNDS: usize = 40;

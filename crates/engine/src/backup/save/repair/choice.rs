@@ -9,7 +9,7 @@ use semver::Version;
 use serde_json::{Map, Value};
 
 use crate::jetstream::{StreamInfo, StreamState};
-use lifeboat_archive::internal::model::{Retention, RetentionPolicy};
+use lifeboat_model::internal::{Retention, RetentionPolicy};
 
 /// Older servers can keep messages that are acknowledged during a snapshot.
 const REMOVES_DURING_SNAPSHOTS_SINCE: Version = Version::new(2, 12, 3);

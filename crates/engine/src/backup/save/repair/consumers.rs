@@ -10,10 +10,10 @@ use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::jetstream::{Connection, ConsumerInfo};
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::{SubjectPattern, filter_subjects};
 use lifeboat_archive::internal::offline::SaveReason;
 use lifeboat_archive::internal::{ArchiveFormat, Consumer, Scan};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{SubjectPattern, filter_subjects};
 
 /// Writes the archive again if a consumer has to change. Consumers that are left out are also removed from `before`.
 pub(crate) async fn repair_consumers(

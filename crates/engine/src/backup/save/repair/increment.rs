@@ -12,11 +12,10 @@ use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::jetstream::{KnownSequences, SequenceListing, StreamInfo};
-use lifeboat_archive::internal::model::config::allows_batches;
 use lifeboat_archive::internal::offline::{BackupMethod, SaveReason};
-use lifeboat_archive::internal::{
-    Archive, ArchiveFormat, MessageArchiveWriter, Scan, Sequences, StreamState,
-};
+use lifeboat_archive::internal::{Archive, ArchiveFormat, MessageArchiveWriter, Scan, StreamState};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::config::allows_batches;
 
 /// How often a stream is listed until none of its new messages was gone before it was read. The keys of a busy bucket are
 /// replaced that fast in every round, but workers take their time.

@@ -10,8 +10,9 @@ use super::objects::ChunkOwners;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
-use lifeboat_archive::internal::model::effects::split_object_subject;
-use lifeboat_archive::internal::{ArchiveFormat, Sequences};
+use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::split_object_subject;
 
 /// The number of subjects that are read together. Their messages are read soon after their last one.
 const SUBJECTS_AT_ONCE: usize = 256;

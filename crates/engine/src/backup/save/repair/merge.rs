@@ -13,14 +13,14 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::receive::ReceivedArchive;
 use crate::backup::sizes::counted_bytes;
-use lifeboat_archive::internal::model::config::StreamConfig;
-use lifeboat_archive::internal::model::count;
 use lifeboat_archive::internal::offline::{
     BackupFiles, BackupMethod, Metadata, RewriteOptions, RewriteSource,
 };
 use lifeboat_archive::internal::{
-    Archive, Consumer, Message, MessageTotals, Scan, Sequences, VisitResult, VisitStop,
+    Archive, Consumer, Message, MessageTotals, Scan, VisitResult, VisitStop,
 };
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Sequences, count};
 
 /// An archive, and the changes that complete it.
 pub(crate) struct Repair<'a> {

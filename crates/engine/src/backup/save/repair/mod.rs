@@ -28,8 +28,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::jetstream::Connection;
 use choice::{Method, choose_repair};
 use lifeboat_archive::internal::ArchiveFormat;
-use lifeboat_archive::internal::model::Retention;
-use lifeboat_archive::internal::model::config::allows_batches;
+use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::config::allows_batches;
 use tail::SnapshotStart;
 
 pub(super) use additions::Additions;

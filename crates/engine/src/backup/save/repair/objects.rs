@@ -10,8 +10,9 @@ use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk};
 use crate::backup::error::Result;
 use crate::jetstream::Lookup;
-use lifeboat_archive::internal::model::effects::ObjectMeta;
-use lifeboat_archive::internal::{Message, Sequences};
+use lifeboat_archive::internal::Message;
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::ObjectMeta;
 
 /// How many versions of an object are tried.
 const MAX_VERSIONS: usize = 20;

@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::collections::hash_map::RandomState;
 use std::hash::BuildHasher as _;
 
-use lifeboat_archive::internal::model::effects::ObjectPart;
-use lifeboat_archive::internal::{ArchiveError, Message, Sequences, VisitResult};
+use lifeboat_archive::internal::{ArchiveError, Message, VisitResult};
+use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::effects::ObjectPart;
 
 /// Maximum number of subjects, which take up to 800 MiB.
 const MAX_SUBJECTS: usize = 14 << 20;

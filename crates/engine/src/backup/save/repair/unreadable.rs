@@ -2,7 +2,7 @@
 
 use super::additions::{Additions, NotFound};
 use crate::backup::error::Result;
-use lifeboat_archive::internal::model::count;
+use lifeboat_model::internal::count;
 
 const ADVICE: &str = "check the log and the disk of the stream's leader, and back up again";
 

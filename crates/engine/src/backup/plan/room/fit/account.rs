@@ -10,7 +10,7 @@ use semver::Version;
 
 use super::demand::{Demand, Footprint, Occupant, sum};
 use crate::jetstream::{AccountTotals, Usage};
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 pub(super) struct Account {
     totals: AccountTotals,

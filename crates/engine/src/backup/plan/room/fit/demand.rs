@@ -1,7 +1,7 @@
 //! What a stream needs of its account and its servers.
 
 use crate::backup::plan::placement::Placement;
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 /// What each replica of a stream takes, in bytes.
 #[derive(Debug, Clone, Copy)]

@@ -9,7 +9,7 @@ use super::account::{Counting, Excess};
 use super::capacity::{Answer, Capacity, NEGLIGIBLE_BYTES, Probe, Probed};
 use super::demand::{Demand, Footprint, sum};
 use super::servers::Store;
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 /// What servers compare with their limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,7 +10,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use lifeboat_archive::internal::model::group_by_upstreams;
+use lifeboat_model::internal::group_by_upstreams;
 use semver::Version;
 
 use super::capacity::{Capacity, NEGLIGIBLE_BYTES, Probed};

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::super::{Demand, Resource, find_account_excesses};
 use super::{MIB, Target, in_memory, new, replacing, stream};
-use lifeboat_archive::internal::model::config::Storage::{File, Memory};
+use lifeboat_model::internal::config::Storage::{File, Memory};
 
 /// Returns each exceeded resource, with its use and what is added. Sizes are in MiB.
 fn excesses(target: &Target, demands: &[Demand]) -> Vec<(Resource, u64, u64)> {

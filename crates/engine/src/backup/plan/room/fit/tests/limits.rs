@@ -3,7 +3,7 @@
 use super::super::Measure::{Messages, Reservation};
 use super::super::{Amount, Demand, Limit, Measure, Shortage, find_system_shortage, fit_limits};
 use super::{MIB, Target, in_memory, new, replacing, stream};
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 fn limits(target: &Target, demands: &[Demand]) -> Vec<Limit> {
     let is_possible = vec![true; demands.len()];

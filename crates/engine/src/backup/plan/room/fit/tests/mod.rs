@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Answer, Capacity, Demand, Footprint, Occupant, Probe, Probed, Servers};
 use crate::backup::plan::placement::Placement;
-use lifeboat_archive::internal::model::config::Storage;
+use lifeboat_model::internal::config::Storage;
 
 const MIB: u64 = 1 << 20;
 
