@@ -12,10 +12,10 @@ use serde_json::{Map, Value};
 use super::{Failure, interruption};
 use crate::cli::Keys;
 use crate::ui::{self, TransferProgress};
-use lifeboat_archive::internal::files::read_settings;
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_archive::internal::{ReadCallback, StoreKeys, is_valid_name};
 use lifeboat_engine::internal::backup::{BackupError, Progress as _};
+use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_text;
 
 const KEY_VARIABLE: &str = "LIFEBOAT_STORE_KEY";

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::files::read_settings;
+use lifeboat_files::read_settings;
 
 use super::Failure;
 use crate::exit::Exit;

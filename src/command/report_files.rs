@@ -6,7 +6,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::files;
 use tempfile::{Builder, NamedTempFile};
 
 use super::Failure;
@@ -92,7 +91,7 @@ fn open(path: &Path, options: &mut OpenOptions) -> Result<File, Failure> {
 
 /// Writes a file atomically: readers find either the old content or all of the new content.
 pub(super) fn write_atomically(path: &Path, text: &str) -> Result<(), Failure> {
-    files::write_atomically(path, text.as_bytes(), report_mode().mode())
+    lifeboat_files::write_atomically(path, text.as_bytes(), report_mode().mode())
         .map_err(|error| write_error(path, &error))
 }
 

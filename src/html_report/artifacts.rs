@@ -96,7 +96,7 @@ impl RunArtifacts {
             .transpose()?;
         let file = directory.join("scenario.toml");
         let read = || {
-            io::read_to_string(files::open(&files::resolve_inside(
+            io::read_to_string(lifeboat_files::open(&files::resolve_inside(
                 directory,
                 "scenario.toml",
             )?)?)
@@ -146,7 +146,7 @@ fn read_json<T: DeserializeOwned>(
     what: &'static str,
     layout: &Layout,
 ) -> Result<T, HtmlReportError> {
-    let text = files::read(path).map_err(HtmlReportError::io(path))?;
+    let text = lifeboat_files::read(path).map_err(HtmlReportError::io(path))?;
     check_format_up_to(&text, layout.newest_format).map_err(HtmlReportError::io(path))?;
     layout
         .parse(&text)

@@ -27,7 +27,7 @@ struct KubernetesEvent {
 }
 
 fn read(run: &Path) -> io::Result<Vec<KubernetesEvent>> {
-    Ok(serde_json::from_slice(&files::read(
+    Ok(serde_json::from_slice(&lifeboat_files::read(
         &files::resolve_inside(run, FILE)?,
     )?)?)
 }

@@ -79,7 +79,7 @@ impl NodeLog {
         for directory in directories.iter().filter(|path| path.is_dir()) {
             let node = directory.file_name().unwrap_or_default();
             let log = files::resolve_inside(run, Path::new("nodes").join(node).join("server.log"));
-            match log.and_then(|log| files::read(&log)) {
+            match log.and_then(|log| lifeboat_files::read(&log)) {
                 Ok(bytes) => logs.push(Self {
                     node: node.to_string_lossy().into_owned(),
                     lines: parse_log(&String::from_utf8_lossy(&bytes)),

@@ -6,7 +6,6 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use lifeboat_archive::internal::files;
 use lifeboat_check::format::check_format;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -82,7 +81,7 @@ pub(crate) fn read_skipped(directory: &Path) -> io::Result<Vec<SkippedDrill>> {
     struct Finished {
         partition: SkipList,
     }
-    let read = |name| match files::read(&directory.join(name)) {
+    let read = |name| match lifeboat_files::read(&directory.join(name)) {
         Ok(text) => check_format(&text).map(|()| Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),

@@ -14,12 +14,13 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 13] = [
+const CRATES: [&str; 14] = [
     "crates/archive",
     "crates/check",
     "crates/compare",
     "crates/drill",
     "crates/engine",
+    "crates/files",
     "harness",
     "crates/kubernetes",
     "crates/model",

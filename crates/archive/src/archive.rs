@@ -20,7 +20,6 @@ use super::read_callback::{CountingReader, ReadCallback};
 use super::resync::{Resync, SkippingReader};
 use super::supplement::Supplement;
 use super::visitor::{Item, VisitResult, VisitStop, Visitor};
-use crate::files;
 use lifeboat_model::internal::Sequences;
 
 /// The archive of one stream. It can be read several times.
@@ -275,7 +274,7 @@ impl Archive {
             }
             Source::File(path) => {
                 let failed = || ArchiveError::io(format!("opening {}", path.display()));
-                let file = files::open(path).map_err(failed())?;
+                let file = lifeboat_files::open(path).map_err(failed())?;
                 match resyncs {
                     true => Box::new(SkippingReader::of_file(file).map_err(failed())?),
                     false => Box::new(file),

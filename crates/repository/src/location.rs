@@ -153,8 +153,8 @@ fn configure_s3(bucket: &str, tuning: Tuning) -> Result<AmazonS3Builder, String>
 /// Returns the options that the environment sets. Like the tools of AWS, they trust only the certificates of this file.
 fn trusting(path: &Path) -> Result<ClientOptions, String> {
     let invalid = |reason: String| format!("AWS_CA_BUNDLE: {}: {reason}", path.display());
-    let content = lifeboat_archive::internal::files::read_settings(path)
-        .map_err(|error| invalid(error.to_string()))?;
+    let content =
+        lifeboat_files::read_settings(path).map_err(|error| invalid(error.to_string()))?;
     let text = decode_pem(&content);
     let certificates = Certificate::from_pem_bundle(text.as_bytes()).unwrap_or_default();
     if certificates.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
+use lifeboat_files::{PRIVATE_MODE, write_atomically};
 use lifeboat_kubernetes::{Generated, OverridesFile, update_overrides};
 
 use super::scenarios::select;

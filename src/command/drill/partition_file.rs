@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use lifeboat_archive::internal::files;
 use lifeboat_archive::internal::offline::sha256;
 use lifeboat_harness::ServerBinary;
 use semver::Version;
@@ -102,7 +101,7 @@ pub(crate) fn read_partition(directory: &Path) -> Result<Content, Failure> {
         );
         Failure::new(Exit::Damaged, text)
     };
-    let text = files::read(&path).map_err(|error| unreadable(directory, &error))?;
+    let text = lifeboat_files::read(&path).map_err(|error| unreadable(directory, &error))?;
     check_format_up_to(&text, FORMAT)
         .map_err(|newer| Failure::new(Exit::Unsupported, format!("{}: {newer}", path.display())))?;
     let file: PartitionFile =
@@ -141,7 +140,7 @@ impl WholeMatrix {
 
 /// A partition without runs has no results file. Git may convert the line endings.
 fn results_digest(directory: &Path) -> io::Result<String> {
-    let mut text = match files::read(&directory.join(RESULTS)) {
+    let mut text = match lifeboat_files::read(&directory.join(RESULTS)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         text => text?,
     };

@@ -11,7 +11,6 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::report_files::temp_file_next_to;
 use crate::exit::Exit;
-use lifeboat_archive::internal::files;
 use lifeboat_engine::internal::triage::recovery::Journal;
 use lifeboat_model::internal::decode_text;
 
@@ -42,7 +41,7 @@ impl JournalFile {
             )
         };
         let unreadable = |error: &dyn std::error::Error| invalid(Exit::Usage, error.to_string());
-        let bytes = match files::read(Path::new(FILE)) {
+        let bytes = match lifeboat_files::read(Path::new(FILE)) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             bytes => bytes.map_err(|error| unreadable(&error))?,
         };

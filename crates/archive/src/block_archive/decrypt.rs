@@ -119,7 +119,7 @@ impl Decryptor {
     }
 
     fn read_seed(&self, path: &Path, context: &str) -> Option<Seed> {
-        let sealed = files::read_up_to(path, MAX_KEY_BYTES).ok()?;
+        let sealed = lifeboat_files::read_up_to(path, MAX_KEY_BYTES).ok()?;
         let open = |sealed: &[u8]| self.keys.open_seed(&self.account, context, sealed);
         let bits = if self.repairs { sealed.len() * 8 } else { 0 };
         open(&sealed).or_else(|| {

@@ -111,7 +111,7 @@ impl DirectoryFiles {
 
     fn read(&mut self, path: &str, content: &mut Vec<u8>) -> io::Result<usize> {
         content.clear();
-        let file = files::open(&self.root.join(path))?;
+        let file = lifeboat_files::open(&self.root.join(path))?;
         if !self.resyncs {
             return file.take(MAX_FILE_BYTES + 1).read_to_end(content);
         }

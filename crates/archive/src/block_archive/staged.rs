@@ -79,5 +79,5 @@ fn configured_name(path: &Path) -> Option<String> {
 }
 
 fn read(path: &Path) -> Option<Vec<u8>> {
-    files::read_up_to(path, MAX_METADATA_BYTES as u64).ok()
+    lifeboat_files::read_up_to(path, MAX_METADATA_BYTES as u64).ok()
 }

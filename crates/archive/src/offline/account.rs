@@ -245,7 +245,7 @@ impl AccountFiles {
             path: path.to_owned(),
             streams,
             // The hidden directory may have been renamed or copied.
-            is_unfinished: name.starts_with(files::PARTIAL_PREFIX)
+            is_unfinished: name.starts_with(lifeboat_files::PARTIAL_PREFIX)
                 || record.as_ref().is_some_and(AccountRecord::is_initial),
             record,
             unexpected,
@@ -275,7 +275,7 @@ fn check_nothing_nested(path: &Path) -> Result<()> {
     let has_stream = |name: &String| files::has_stream(&path.join(name));
     let has_streams = || list_directory(path).is_ok_and(|(names, _)| names.iter().any(has_stream));
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_unfinished = name.starts_with(files::PARTIAL_PREFIX);
+    let is_unfinished = name.starts_with(lifeboat_files::PARTIAL_PREFIX);
     if is_unfinished || files::has_stream(path) || AccountFiles::is_account(path) || has_streams() {
         return Ok(());
     }
@@ -332,7 +332,7 @@ fn list_directory(path: &Path) -> Result<(Vec<String>, Vec<String>)> {
         let path = entry.path();
         let is_named_like_stream = is_valid_name(&name) && !files::is_system_entry(&path);
         let is_stream = is_named_like_stream || files::has_stream(&path);
-        if is_stream && path.is_dir() && !name.starts_with(files::PARTIAL_PREFIX) {
+        if is_stream && path.is_dir() && !name.starts_with(lifeboat_files::PARTIAL_PREFIX) {
             streams.push(name);
         } else if name != LOST_AND_FOUND {
             others.push(name);

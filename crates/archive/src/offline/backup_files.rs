@@ -195,7 +195,10 @@ impl BackupFiles {
             return Err(OfflineError::not_a_backup(&self.path, reason));
         }
         let name = layout.directory().file_name().unwrap_or_default();
-        if name.to_string_lossy().starts_with(files::PARTIAL_PREFIX) {
+        if name
+            .to_string_lossy()
+            .starts_with(lifeboat_files::PARTIAL_PREFIX)
+        {
             let detail = "it is unfinished, because the command that created it was interrupted";
             self.add_defect(DefectKind::Truncated, "the backup", detail);
         }
@@ -248,7 +251,7 @@ impl BackupFiles {
 
     fn read_metadata(&mut self, layout: &BackupLayout) {
         const PLACE: &str = METADATA_FILE;
-        self.metadata_text = match files::read(&layout.metadata()) {
+        self.metadata_text = match lifeboat_files::read(&layout.metadata()) {
             Ok(text) => text,
             Err(error) => return self.add_defect(DefectKind::Metadata, PLACE, error.to_string()),
         };

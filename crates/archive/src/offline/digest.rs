@@ -9,7 +9,6 @@ use ring::digest::{SHA256, digest};
 
 use super::hasher::Hasher;
 use crate::Message;
-use crate::files;
 
 /// Computes the SHA-256 of a byte string, in hexadecimal.
 pub fn sha256(content: &[u8]) -> String {
@@ -27,7 +26,7 @@ pub(super) fn sha256_of_file_while(
     check: impl Fn() -> io::Result<()>,
 ) -> io::Result<String> {
     const CHECK_EVERY_BYTES: u64 = 16 << 20;
-    let mut file = BufReader::with_capacity(1 << 18, files::open(path)?);
+    let mut file = BufReader::with_capacity(1 << 18, lifeboat_files::open(path)?);
     let mut digest = DigestWriter::new(io::sink());
     while io::copy(
         &mut io::Read::take(&mut file, CHECK_EVERY_BYTES),

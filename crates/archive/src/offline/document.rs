@@ -7,7 +7,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::error::OfflineError;
-use crate::files;
 
 /// Why a file can't be read.
 pub(super) enum DocumentError {
@@ -26,7 +25,7 @@ pub(super) fn read_document<T: DeserializeOwned>(
     supported: u32,
     upgrade: fn(&mut Value),
 ) -> Result<(T, Vec<u8>), DocumentError> {
-    let text = files::read(path).map_err(DocumentError::Io)?;
+    let text = lifeboat_files::read(path).map_err(DocumentError::Io)?;
     let mut document: Value = serde_json::from_slice(&text).map_err(DocumentError::Invalid)?;
     upgrade(&mut document);
     // The version comes first, because a newer format may have none of the known fields.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use super::error::{OfflineError, Result};
-use crate::files::sync_file;
+use lifeboat_files::sync_file;
 
 /// The number of threads that wait for the disk together. File systems combine their syncs.
 const PARALLEL_SYNCS: usize = 16;

@@ -10,7 +10,7 @@ use super::digest::sha256;
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use super::staging::{Staging, replace_json};
-use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat, files};
+use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat};
 use lifeboat_model::internal::{ConsumerPosition, Origin, Sequences, is_zero};
 
 /// The manifest version that we write. Version 2 added the notes, 3 the account, 4 `drill`, and 5 the creation times of consumers.
@@ -210,7 +210,7 @@ impl Manifest {
 /// Fails if the backup's files can't be read or written.
 pub fn set_saved_config(directory: &Path, config: &Map<String, Value>) -> Result<()> {
     let path = BackupLayout::at(directory).metadata();
-    let read = files::read_json::<Value>(&path);
+    let read = lifeboat_files::read_json::<Value>(&path);
     let (mut metadata, _) = read.map_err(OfflineError::io("reading", &path))?;
     metadata["config"] = Value::Object(config.clone());
     let metadata_sha256 = replace_json(&path, &metadata)?;

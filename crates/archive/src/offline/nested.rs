@@ -43,7 +43,7 @@ impl Nested {
     }
 
     fn add_file(&mut self, path: PathBuf) {
-        if files::open(&path).is_ok_and(is_snapshot) {
+        if lifeboat_files::open(&path).is_ok_and(is_snapshot) {
             self.backups.push(path);
         } else {
             self.other_files.push(path);
@@ -65,7 +65,7 @@ fn list_finished(directory: &Path, limit: usize) -> Vec<PathBuf> {
             !entry
                 .file_name()
                 .to_string_lossy()
-                .starts_with(files::PARTIAL_PREFIX)
+                .starts_with(lifeboat_files::PARTIAL_PREFIX)
         })
         .take(limit)
         .map(|entry| entry.path())

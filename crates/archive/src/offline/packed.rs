@@ -57,7 +57,9 @@ const PACKERS: [Packer; 7] = [
 
 /// Rejects a file that was packed by another program, and a tar file that contains a backup or data directory.
 pub(super) fn check_unpacked(path: &Path) -> Result<()> {
-    let head = files::open(path).map(read_head).unwrap_or_default();
+    let head = lifeboat_files::open(path)
+        .map(read_head)
+        .unwrap_or_default();
     let reason = if let Some(packer) = PACKERS.iter().find(|packer| head.starts_with(packer.magic))
     {
         let command = packer.unpack;
@@ -100,7 +102,7 @@ fn has_entry(directory: &Path, condition: impl Fn(&Path) -> bool) -> bool {
 
 /// Whether one of the first entries of a tar file belongs to such a directory. Fails if it is not a tar file.
 fn contains_backup(path: &Path) -> std::io::Result<bool> {
-    let mut file = BufReader::new(files::open(path)?);
+    let mut file = BufReader::new(lifeboat_files::open(path)?);
     let content: Box<dyn Read> = if file.fill_buf()?.starts_with(&GZIP_MAGIC) {
         Box::new(GzDecoder::new(file))
     } else {

@@ -13,12 +13,12 @@ use super::backup_files::BackupFiles;
 use super::digest::{DigestWriter, MessageDigest};
 use super::error::{OfflineError, Result};
 use super::info::deleted;
-use crate::files::sync_file;
 use crate::write::{IndexFile, write_message_frames, write_tar_with};
 use crate::{
     Archive, ArchiveFormat, Consumer, Level, Message, MessageTotals, ReadCallback, Scan, Stream,
     StreamMeta, StreamState, is_valid_name, write_message_archive, write_tar,
 };
+use lifeboat_files::sync_file;
 use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
 use lifeboat_model::internal::{Sequences, time_text};
 

@@ -17,8 +17,9 @@ use super::abandoned::{local_prefix, lock_directory, remove_abandoned};
 use super::digest::sha256;
 use super::durability::sync_directory;
 use super::error::{OfflineError, Result};
-use crate::files::{self, PARTIAL_PREFIX, PRIVATE_MODE, SCRATCH_SUFFIX, sync_file};
+use crate::files;
 use crate::{ACCOUNT_FILE, MANIFEST_FILE, METADATA_FILE, ReadCallback};
+use lifeboat_files::{PARTIAL_PREFIX, PRIVATE_MODE, SCRATCH_SUFFIX, sync_file};
 
 /// Ends the names from [`Staging::create_transient`], which are scratch directories too.
 const TRANSIENT_SUFFIX: &str = ".transient.scratch";
@@ -259,7 +260,7 @@ fn to_json(path: &Path, value: &impl Serialize) -> Result<Vec<u8>> {
 pub(super) fn replace_json(path: &Path, value: &impl Serialize) -> Result<String> {
     let directory = path.parent().unwrap_or(Path::new("."));
     let text = to_json(path, value)?;
-    files::write_atomically(path, &text, PRIVATE_MODE)
+    lifeboat_files::write_atomically(path, &text, PRIVATE_MODE)
         .map_err(OfflineError::io("writing", path))?;
     sync_directory(directory)?;
     Ok(sha256(&text))
@@ -399,7 +400,7 @@ mod tests {
         assert!(is_transient(&archive));
         assert!(!is_transient(&plain.path().join("stream.tar.s2")));
         assert!(!is_transient(&parent.path().join("stream.tar.s2")));
-        assert!(files::is_scratch(&archive));
+        assert!(lifeboat_files::is_scratch(&archive));
         drop(transient);
         assert!(!is_transient(&archive));
     }

@@ -11,7 +11,6 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::{OfflineError, Result};
-use crate::files;
 
 const PROCESSES: &str = "/proc";
 /// Name of the default store directory of a server (`JetStreamStoreDir`), inside the temporary directory.
@@ -213,7 +212,7 @@ fn option_value<'a>(arguments: &'a [impl AsRef<str>], names: &[&str]) -> Option<
 /// none, the server uses the default. Returns a reason if they can't be determined.
 fn read_store_dirs(config: &Path) -> Result<Vec<PathBuf>, String> {
     const KEYS: [&str; 3] = ["store_dir", "storedir", "store"];
-    let text = files::read_up_to(config, MAX_CONFIG_BYTES)
+    let text = lifeboat_files::read_up_to(config, MAX_CONFIG_BYTES)
         .map_err(|error| format!("its configuration can't be read: {error}"))?;
     let text = String::from_utf8_lossy(&text);
     let mut paths = Vec::new();
@@ -321,7 +320,7 @@ mod tests {
     fn pipes_and_large_files_are_not_read_as_configurations() {
         let directory = tempfile::tempdir().unwrap();
         let pipe = directory.path().join("pipe");
-        files::create_pipe(&pipe);
+        crate::files::create_pipe(&pipe);
         let large = directory.path().join("large");
         let file = fs::File::create(&large).unwrap();
         file.set_len(MAX_CONFIG_BYTES + 1).unwrap();

@@ -18,7 +18,6 @@ use super::timed_event::TimedEvent;
 use super::wire::Input;
 use crate::compat::history::parse_event;
 use crate::format::check_format_up_to;
-use lifeboat_archive::internal::files;
 
 /// The newest format of histories. `CONTRIBUTING.md` says what each one has added.
 const FORMAT: u64 = 7;
@@ -242,7 +241,7 @@ pub(crate) fn visit_history(
         path: path.to_owned(),
         source,
     };
-    let mut file = BufReader::new(files::open(path).map_err(failed)?);
+    let mut file = BufReader::new(lifeboat_files::open(path).map_err(failed)?);
     let (mut packer, mut line) = (Packer::default(), Vec::new());
     for number in 1.. {
         line.clear();

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::files::read_settings;
 use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_text;
 use serde_json::{Map, Value, json};
 

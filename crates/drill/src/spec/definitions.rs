@@ -70,7 +70,7 @@ impl Definitions {
     fn read_copy(directory: &Path) -> Result<Self, String> {
         let failed = |error: &dyn fmt::Display| format!("{DEFINITIONS_COPY} of this run: {error}");
         let path = files::resolve_inside(directory, DEFINITIONS_COPY);
-        let content = path.and_then(|path| files::read(&path));
+        let content = path.and_then(|path| lifeboat_files::read(&path));
         let content = content.map_err(|error| failed(&error))?;
         let copy: Self = serde_json::from_slice(&content).map_err(|error| failed(&error))?;
         let consumers = copy.streams.values().flat_map(|one| one.consumers.keys());

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::remainder::Remainder;
-use lifeboat_archive::internal::files;
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_model::internal::{Origin, decode_text};
 
@@ -113,7 +112,7 @@ impl ConfirmationFile {
                 "{reason}; correct the file, or delete it to see the confirmed deletions again"
             ),
         };
-        let bytes = match files::read(&path) {
+        let bytes = match lifeboat_files::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Ok(Self {
                     version: VERSION,

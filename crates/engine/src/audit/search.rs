@@ -14,11 +14,11 @@ use super::backups::{AccountBackups, Backup, Candidate, RejectedBackup};
 use super::candidates::{Candidates, Reading, SALVAGE, read_earlier_gaps};
 use super::finding::Kind;
 use crate::backup::Baseline;
-use lifeboat_archive::internal::files::PARTIAL_PREFIX;
 use lifeboat_archive::internal::offline::{
     AccountFiles, BackupFiles, Manifest, OfflineError, SystemFiles, SystemRecord,
 };
 use lifeboat_archive::internal::{BackupLayout, ReadCallback, files};
+use lifeboat_files::PARTIAL_PREFIX;
 use lifeboat_model::internal::{NameFilter, Origin, parse_time_ns};
 
 /// The maximum depth of the search: a directory contains accounts, and these contain streams. Users may add a

@@ -18,7 +18,6 @@ use time::format_description::well_known::Rfc3339;
 
 use super::error::{ConfigFilesError, Result};
 use crate::backup::BackupError;
-use lifeboat_archive::internal::files;
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::offline::sha256;
 use lifeboat_model::internal::decode_text;
@@ -72,7 +71,7 @@ pub(super) fn write(path: &Path, content: &impl Serialize) -> Result<()> {
 
 /// Reads definitions. Their parsed form takes many times their size, so files have the same limit as pipes.
 pub(super) fn read_text(path: &Path) -> Result<String> {
-    let content = match files::open(path).and_then(files::read_settings_from) {
+    let content = match lifeboat_files::open(path).and_then(lifeboat_files::read_settings_from) {
         Err(error) if error.kind() == ErrorKind::FileTooLarge => {
             return Err(invalid(
                 path,
@@ -98,7 +97,8 @@ impl Content {
         const HEAD_BYTES: u64 = 4096;
         const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
         let mut head = Vec::new();
-        let read = files::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+        let read = lifeboat_files::open(path)
+            .and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
         let is_utf_16 = UTF_16_MARKS.iter().any(|mark| head.starts_with(mark));
         let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
         if read.is_ok() && (is_utf_16 || !head.iter().any(is_binary)) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use lifeboat_archive::internal::ArchiveError;
 use lifeboat_archive::internal::offline::OfflineError;
-use lifeboat_archive::internal::{ArchiveError, files};
 use lifeboat_model::internal::decode_text;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
@@ -95,7 +95,7 @@ fn read_version_1(directory: &Path) -> Result<Positions> {
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
-    let content = files::read(path).map_err(BackupError::io("reading", path))?;
+    let content = lifeboat_files::read(path).map_err(BackupError::io("reading", path))?;
     let text = decode_text(&content).map_err(|reason| invalid(path, "content", reason))?;
     serde_json::from_str(&text).map_err(|error| {
         let reason = format!("not positions of consumers: {error}");

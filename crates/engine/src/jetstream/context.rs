@@ -6,7 +6,7 @@ use std::{env, fs, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lifeboat_archive::internal::files::read_settings;
+use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_text;
 use serde::Deserialize;
 use serde_json::{Map, Value};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use async_nats::{ConnectOptions, ServerAddr};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use lifeboat_archive::internal::files::read_settings;
+use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_text;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};

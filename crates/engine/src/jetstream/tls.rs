@@ -18,7 +18,7 @@ use async_nats::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 use async_nats::{ConnectOptions, ServerAddr};
-use lifeboat_archive::internal::files::read_settings;
+use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_pem;
 use lifeboat_tls::{crypto_provider, install_crypto_provider};
 use rustls_native_certs::load_native_certs;

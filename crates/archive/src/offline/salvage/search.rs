@@ -260,7 +260,7 @@ fn add_unsaved(path: &Path, start: usize, found: &mut Vec<Source>) {
             StreamRecord::Saved { .. } | StreamRecord::Failed { .. }
         )
     });
-    let planned = files::read_json::<Start>(&path.join(START_FILE))
+    let planned = lifeboat_files::read_json::<Start>(&path.join(START_FILE))
         .into_iter()
         .flat_map(|(start, _)| start.streams);
     for stream in recorded.map(|(name, _)| name).chain(planned).chain(unsaved) {

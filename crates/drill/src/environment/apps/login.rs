@@ -4,7 +4,6 @@
 
 use std::path::Path;
 
-use lifeboat_archive::internal::files;
 use lifeboat_harness::{Cluster, Credentials, LoginProblem, ProxyLogin, ProxyTls};
 
 use crate::access::{Certificates, TlsRules};
@@ -41,7 +40,7 @@ pub(crate) fn proxy_login(
 fn read_certificate(directory: &Path, certificate: &str, key: &str) -> Result<ProxyTls, String> {
     let read = |field: &str, path: &str| {
         let path = directory.join(path);
-        files::read(&path)
+        lifeboat_files::read(&path)
             .map_err(|error| format!("`{field}`: cannot read {}: {error}", path.display()))
     };
     let (chain, secret) = (read("tls_certificate", certificate)?, read("tls_key", key)?);

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
+use lifeboat_files::{PRIVATE_MODE, write_atomically};
 use lifeboat_harness::Credentials;
 use serde_json::{Value, json};
 

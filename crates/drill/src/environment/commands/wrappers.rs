@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::{env, fmt, io};
 
-use lifeboat_archive::internal::files::read_settings;
+use lifeboat_files::read_settings;
 use lifeboat_harness::Credentials;
 
 use super::contexts::TlsFiles;

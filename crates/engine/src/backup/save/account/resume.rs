@@ -19,8 +19,8 @@ use super::order::StreamSelection;
 use super::run::AccountRun;
 use crate::backup::error::{BackupError, Result};
 use crate::jetstream::ConsumerInfo;
-use lifeboat_archive::internal::files::{PRIVATE_MODE, write_atomically};
 use lifeboat_archive::internal::offline::{AccountRecord, StreamRecord};
+use lifeboat_files::{PRIVATE_MODE, write_atomically};
 
 const FILE: &str = lifeboat_archive::internal::START_FILE;
 const VERSION: u32 = 1;
