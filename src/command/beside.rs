@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 use crate::cli::FromRepo;
 use crate::ui;
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_client::internal::{Connection, option_words};
 use lifeboat_engine::internal::backup::BackupError;
-use lifeboat_engine::internal::jetstream::{Connection, option_words};
 use lifeboat_model::internal::continuity::StreamKind;
 
 /// With these settings, the second stream would read or feed the running ones.

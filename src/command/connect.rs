@@ -9,7 +9,7 @@ use super::output::report_notes;
 use crate::cli::{Connect, SystemLogin};
 use crate::environment::DrillServers;
 use crate::exit::Exit;
-use lifeboat_engine::internal::jetstream::{
+use lifeboat_client::internal::{
     ConnectSettings, Connection, KeyFile, Login, read_context, read_key_file, read_secret,
     selected_context,
 };

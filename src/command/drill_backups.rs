@@ -8,7 +8,7 @@ use crate::cli::DrillBackupArgs;
 use crate::environment::DrillServers;
 use crate::exit::Exit;
 use lifeboat_archive::internal::offline::find_backup_of_drill;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// Fails if the source has a stream of a drill, unless the target is a drill too.
 pub(super) async fn refuse_backup_of_drill(

@@ -19,8 +19,8 @@ use lifeboat_archive::internal::ArchiveError;
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_check::compat::remarks::is_about_newer_format;
 use lifeboat_check::format::NewerFormat;
+use lifeboat_client::internal::{ContextError, RequestError};
 use lifeboat_engine::internal::backup::BackupError;
-use lifeboat_engine::internal::jetstream::{ContextError, RequestError};
 
 #[derive(Debug)]
 pub(crate) struct Failure {

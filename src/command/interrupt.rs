@@ -11,8 +11,8 @@ use tokio::sync::oneshot;
 use super::failure::Failure;
 use crate::exit::Exit;
 use crate::ui;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{BackupError, IfExists};
-use lifeboat_engine::internal::jetstream::Connection;
 
 /// How long a command may clean up after SIGTERM. Service managers send SIGKILL soon after.
 const CLEANUP_TIMEOUT: Duration = Duration::from_millis(1600);

@@ -4,8 +4,8 @@ use super::Failure;
 use super::repo_source::Source;
 use crate::exit::Exit;
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::compare_accounts;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::finding::{Allowances, Findings};
 
 /// Fails if the backup of a stream is known to belong to another account than the login.

@@ -16,7 +16,7 @@ use crate::environment::DrillServers;
 use crate::exit::Exit;
 use crate::report::system_point_json;
 use crate::ui;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::{Findings, topics};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 

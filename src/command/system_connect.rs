@@ -6,7 +6,7 @@ use super::{Failure, connect};
 use crate::cli::{Connect, SystemConnect, SystemNames};
 use crate::exit::Exit;
 use lifeboat_archive::internal::offline::LoginSource;
-use lifeboat_engine::internal::jetstream::{ConnectSettings, option_words};
+use lifeboat_client::internal::{ConnectSettings, option_words};
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 

@@ -11,11 +11,11 @@ use super::worst_exit;
 use crate::exit::Exit;
 use crate::report::tally::TallyRow;
 use crate::ui;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{
     AccountRestoreSummary, AccountTally, Beginning, Count, Lack, Relatives, Republication,
     RestoreSummary, SavedSource, SourceKind, TallyRequest,
 };
-use lifeboat_engine::internal::jetstream::Connection;
 
 /// A repair that has begun.
 #[derive(Clone, Copy)]

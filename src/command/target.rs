@@ -6,8 +6,8 @@ use super::output::report_notes;
 use super::{Failure, connect};
 use crate::cli::{AnyLogins, SystemConnect};
 use crate::exit::Exit;
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::audit::SystemBackups;
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
 
 pub(super) enum Target {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use lifeboat_client::internal::quote;
 use lifeboat_compare::{Answer, Comparison, Difference, Rank, Request, Side, Step, Tally};
-use lifeboat_engine::internal::jetstream::quote;
 use lifeboat_model::internal::count;
 use serde_json::{Value, json};
 

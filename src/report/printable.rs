@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-use lifeboat_engine::internal::jetstream::is_unprintable;
+use lifeboat_client::internal::is_unprintable;
 
 /// The terminal styles that the program itself uses: reset, bold, dim and four colours.
 const STYLES: [&str; 7] = ["0m", "1m", "2m", "31m", "32m", "33m", "36m"];

@@ -2,8 +2,8 @@
 
 use async_nats::ConnectOptions;
 use futures_util::StreamExt as _;
+use lifeboat_client::internal::{ConnectSettings, Connection, KeyFile, Login};
 use lifeboat_engine::internal::backup::TargetAccount;
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, KeyFile, Login};
 use lifeboat_harness::Cluster;
 
 const LOADING_REQUEST: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::{Connection, OutgoingMessage};
+use lifeboat_client::internal::{Connection, OutgoingMessage};
 use lifeboat_wait::pause_for;
 use rstest::rstest;
 use serde_json::json;

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lifeboat_archive::internal::BackupLayout;
+use lifeboat_client::internal::SnapshotOptions;
 use lifeboat_engine::internal::backup::{
     BackupError, BackupOptions, BackupSummary, back_up_stream,
 };
-use lifeboat_engine::internal::jetstream::SnapshotOptions;
 use rstest::rstest;
 use serde_json::json;
 

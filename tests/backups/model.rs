@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use lifeboat_engine::internal::jetstream::StreamState;
+use lifeboat_client::internal::StreamState;
 use lifeboat_wait::{Probe, until};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};

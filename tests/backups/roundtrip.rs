@@ -5,8 +5,8 @@ use std::fs;
 use std::sync::Arc;
 
 use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_client::internal::{OutgoingMessage, SnapshotOptions, StreamState};
 use lifeboat_engine::internal::backup::{BackupOptions, StreamBackup, back_up_stream};
-use lifeboat_engine::internal::jetstream::{OutgoingMessage, SnapshotOptions, StreamState};
 use rstest::rstest;
 use serde_json::json;
 

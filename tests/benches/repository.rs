@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use async_nats::{Client, ConnectOptions};
 use bytes::Bytes;
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, delete_stream};
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::Cluster;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_repository::internal::{Recipients, Repository, Writer};

@@ -157,6 +157,7 @@ fn links_between_documents_are_valid() {
         "CONTRIBUTING.md",
         "crates/archive/DESIGN.md",
         "crates/check/DESIGN.md",
+        "crates/client/DESIGN.md",
         "crates/drill/DESIGN.md",
         "crates/engine/DESIGN.md",
         "crates/model/DESIGN.md",

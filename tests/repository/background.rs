@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_repository::internal::{Recipients, Repository, Round, Writer};
 use rstest::rstest;
 use serde_json::json;

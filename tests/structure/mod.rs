@@ -14,9 +14,10 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 14] = [
+const CRATES: [&str; 15] = [
     "crates/archive",
     "crates/check",
+    "crates/client",
     "crates/compare",
     "crates/drill",
     "crates/engine",

@@ -13,12 +13,12 @@ use async_nats::{Client, ConnectOptions, HeaderMap};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use lifeboat_archive::internal::{ArchiveFormat, BackupLayout};
+use lifeboat_client::internal::{
+    ConnectSettings, Connection, Login, RequestError, StreamState, read_messages,
+};
 use lifeboat_engine::internal::backup::{
     BackupOptions, BackupSummary, Overrides, RestoreOptions, RestoreSummary, back_up_stream,
     delete_stream, restore_stream,
-};
-use lifeboat_engine::internal::jetstream::{
-    ConnectSettings, Connection, Login, RequestError, StreamState, read_messages,
 };
 use lifeboat_harness::{Cluster, ClusterBuilder, parse_version};
 use lifeboat_model::internal::{ConsumerPosition, StoredMessage};

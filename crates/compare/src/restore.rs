@@ -7,11 +7,11 @@ use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::offline::{
     AccountFiles, RewriteOptions, SalvageOptions, convert_account, salvage,
 };
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, MESSAGE_ARCHIVES_SINCE, RestoreOptions,
     back_up_account, plan_account, restore_account,
 };
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, StoreArea};
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::Kind;

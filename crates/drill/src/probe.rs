@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use crate::model::is_stream_full;
 use lifeboat_archive::internal::offline::is_mirror;
-use lifeboat_engine::internal::jetstream::{
+use lifeboat_client::internal::{
     Acknowledgement, Connection, Delivery, OutgoingMessage, PullConsumer, RequestError,
 };
 use lifeboat_model::internal::{Digest, StoredMessage};

@@ -3,10 +3,10 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::jetstream::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
 use lifeboat_archive::internal::Message;
 pub(crate) use lifeboat_archive::internal::offline::short_hash;
 use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
+use lifeboat_client::internal::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
 use lifeboat_model::internal::copy_configs;
 use lifeboat_model::internal::effects::exact_header;
 

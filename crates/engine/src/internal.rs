@@ -12,10 +12,6 @@ pub mod config_files {
     pub use crate::config_files::*;
 }
 
-pub mod jetstream {
-    pub use crate::jetstream::internal::*;
-}
-
 pub mod system {
     pub use crate::system::*;
 }

@@ -10,7 +10,6 @@ pub mod backup;
 mod config_files;
 mod continuity;
 mod copies;
-pub mod jetstream;
 mod links;
 mod survey;
 mod system;
@@ -18,6 +17,13 @@ mod triage;
 
 #[doc(hidden)]
 pub mod internal;
+
+/// Connections to servers.
+pub mod jetstream {
+    pub use lifeboat_client::{
+        ConnectSettings, Connection, ContextError, KeyFile, Login, RequestError, Tls, read_context,
+    };
+}
 
 /// Compiles the code in the README.
 #[cfg(doctest)]

@@ -10,7 +10,7 @@ use crate::error::{RepositoryError, Result, unless_damaged};
 use crate::incident::{Incident, IncidentKind};
 use crate::keys::Identities;
 use crate::point::Point;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::{NameFilter, count};
 

@@ -10,8 +10,8 @@ use super::target::{SystemTarget, Target};
 use super::{Failure, Outcome};
 use crate::cli::Accept;
 use crate::exit::Exit;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::audit::{audit_system, observe};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 pub(super) use record::{AuditedAccount, Recorder, add_to_directory, add_to_repository};

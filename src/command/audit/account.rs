@@ -10,11 +10,11 @@ use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
+use lifeboat_client::internal::{ConnectSettings, Connection};
 use lifeboat_engine::internal::audit::{
     Absence, Facts, SavedAccount, check_room, check_system, observe,
 };
 use lifeboat_engine::internal::backup::Progress as _;
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection};
 use lifeboat_model::internal::NameFilter;
 
 pub(super) async fn run(

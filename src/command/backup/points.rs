@@ -14,8 +14,8 @@ use crate::command::{Failure, Outcome, connect, interruption};
 use crate::exit::Exit;
 use crate::report::{WriterStatus, round_json, round_text};
 use crate::ui::{self, AccountBars};
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::AccountOptions;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::{Allowances, Findings};
 

@@ -13,8 +13,8 @@ use crate::command::{Outcome, connect};
 use crate::report::{backup_json, backup_text};
 use crate::ui::TransferProgress;
 use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_client::internal::SnapshotOptions;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, back_up_stream};
-use lifeboat_engine::internal::jetstream::SnapshotOptions;
 use lifeboat_model::internal::finding::topics;
 
 pub(crate) async fn run(options: BackupStream) -> Outcome {

@@ -14,7 +14,7 @@ use crate::command::Failure;
 use crate::command::repo_place::{SystemPlace, open_system, read_identities};
 use crate::report::{moments_text, system_point_text};
 use crate::ui;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::Findings;
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 

@@ -18,8 +18,8 @@ use crate::command::{Failure, Outcome, connect, interruption, unless};
 use crate::exit::Exit;
 use crate::report::{consumer_json, consumer_text};
 use crate::ui::TransferProgress;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::finding::{Kind, topics};
 
 struct Planned {

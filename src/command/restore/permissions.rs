@@ -1,8 +1,8 @@
 //! Prints the permissions that a restore lacks.
 
 use crate::ui;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{AccountPlan, BackupError, MissingPermissions};
-use lifeboat_engine::internal::jetstream::Connection;
 
 /// A restore that can do without them only says what it has left out.
 pub(super) fn permissions_to_grant(

@@ -8,8 +8,8 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::interrupt::supervise_restore;
 use crate::report::recovery_plan::ConsumerForecast;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::{LostPosition, StreamTriage};
 use lifeboat_model::internal::finding::Allowances;
 

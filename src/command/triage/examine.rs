@@ -10,7 +10,7 @@ use crate::command::Failure;
 use crate::command::repo_place::read_identities;
 use crate::command::saved::Sources;
 use crate::exit::Exit;
-use lifeboat_engine::internal::jetstream::option_words;
+use lifeboat_client::internal::option_words;
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
 use lifeboat_engine::internal::triage::recovery::Journal;
 use lifeboat_engine::internal::triage::{Triage, TriageOptions, triage};

@@ -7,8 +7,8 @@ use lifeboat_repository::internal::Acceptance;
 
 use crate::command::Failure;
 use crate::command::accept::{add_to_directory, add_to_repository};
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::audit::Confirmation;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::BackupPlace;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::parse_time_ns;

@@ -12,7 +12,7 @@ use crate::command::repo_source::Source;
 use crate::exit::Exit;
 use crate::ui;
 use lifeboat_archive::internal::offline::LoginSource;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::triage::{BackupPlace, Triage};
 
 pub(super) struct Connections {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Succession, Tls};
+use lifeboat_client::internal::{ConnectSettings, Succession, Tls};
 use lifeboat_wait::{Probe, until};
 use rcgen::CertifiedKey;
 

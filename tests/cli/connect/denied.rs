@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::backup::{BackupOptions, Progress, back_up_stream};
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};
 

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use lifeboat_client::internal::{ConnectSettings, Connection};
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions};
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection};
 use lifeboat_repository::internal::{Recipients, Repository, Writer};
 use lifeboat_wait::{Probe, until};
 use serde_json::{Value, json};

@@ -10,7 +10,7 @@ use std::{env, fs};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Tls};
+use lifeboat_client::internal::{ConnectSettings, Connection, Tls};
 use lifeboat_harness::{Cluster, Runtime};
 use lifeboat_wait::{Probe, until};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_client::internal::Jwt;
 use lifeboat_files::read_settings;
 use lifeboat_model::internal::decode_text;
 use serde_json::{Map, Value, json};

@@ -11,7 +11,7 @@ mod secrets;
 
 use std::path::Path;
 
-use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_client::internal::Jwt;
 use lifeboat_harness::internal::ExtraUser;
 use lifeboat_harness::{ConfigError, Credentials};
 use lifeboat_model::internal::did_you_mean;

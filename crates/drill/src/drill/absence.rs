@@ -10,7 +10,7 @@ use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 
 use crate::environment::DrillContext;
-use lifeboat_engine::internal::jetstream::{Connection, Result};
+use lifeboat_client::internal::{Connection, Result};
 
 const LISTED_WITHIN: Duration = Duration::from_secs(5);
 /// A new meta leader may not have applied its whole log yet.

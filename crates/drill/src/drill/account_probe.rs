@@ -16,7 +16,7 @@ use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use crate::spec::StreamSpec;
-use lifeboat_engine::internal::jetstream::{Connection, Delivery};
+use lifeboat_client::internal::{Connection, Delivery};
 use lifeboat_model::internal::Digest;
 use lifeboat_model::internal::config::StreamConfig;
 

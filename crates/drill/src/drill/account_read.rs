@@ -19,8 +19,8 @@ use crate::history::{
     AccountFact, ConsumerState, Event, IntendedConsumer, IntendedStream, Lookup, Presence,
 };
 use crate::model::ConsumerRules;
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_engine::internal::backup::PLACEMENT_PROBE_PREFIX;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 
 /// The time for a stream without a leader, for which the drill has waited already.
 const WITHOUT_LEADER: Duration = Duration::from_secs(1);

@@ -7,7 +7,7 @@ use crate::environment::ConsumerReader;
 use crate::history::{ConsumerState, IntendedConsumer};
 use crate::model::ConsumerRules;
 use crate::probe::{OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT};
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// `message` is the probe message, with the subject under which the stream has stored it.
 pub(super) async fn probe_consumer(

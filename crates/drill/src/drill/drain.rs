@@ -11,7 +11,7 @@ use super::final_read::{PATIENCE, PATIENCE_AFTER_FAILURE};
 use crate::environment::{ANSWER_WITHIN, DrillContext, is_caught_up, is_on_no_server};
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_model::internal::ConsumerPosition;
 
 /// The most time for mirrors to catch up. Servers ask an upstream less often the longer it is unavailable: after many minutes,

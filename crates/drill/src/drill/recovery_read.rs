@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_wait::{Probe, until};
 
 use super::account_read::consumer_state;

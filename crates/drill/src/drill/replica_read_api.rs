@@ -5,7 +5,7 @@ use futures_util::StreamExt as _;
 
 use crate::environment::DrillContext;
 use crate::history::Event;
-use lifeboat_engine::internal::jetstream::read_messages;
+use lifeboat_client::internal::read_messages;
 
 /// Reads the replicas of a stream from the running servers.
 pub(super) async fn read(context: &DrillContext<'_>, name: &str, nodes: &[String]) {

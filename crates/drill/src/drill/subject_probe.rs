@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::probe::{NAME, ProbeError, RESPONSE_TIMEOUT, is_enabled};
 use crate::spec::{example_subject, subjects_of};
-use lifeboat_engine::internal::jetstream::{Connection, OutgoingMessage, RequestError};
+use lifeboat_client::internal::{Connection, OutgoingMessage, RequestError};
 
 /// A stream has no listener during an election, which takes up to nine seconds.
 const LISTENS_WITHIN: Duration = Duration::from_secs(15);

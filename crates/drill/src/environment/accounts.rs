@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, select_ok};
 use lifeboat_archive::internal::offline::LoginSource;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
 use tokio::time::timeout;
 

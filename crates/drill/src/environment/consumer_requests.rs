@@ -11,7 +11,7 @@ use super::stream_update::repeat;
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
 use crate::spec::{Config, StreamSpec, change_consumer_fields};
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 
 /// The status of a request that is wrong in itself.
 const BAD_REQUEST: u16 = 400;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use lifeboat_engine::internal::jetstream::{Connection, ConsumerInfo};
+use lifeboat_client::internal::{Connection, ConsumerInfo};
 use lifeboat_wait::{Probe, pause_for, until};
 use parking_lot::Mutex;
 

@@ -10,10 +10,10 @@ use time::OffsetDateTime;
 use tokio::task::JoinSet;
 
 use super::step_error::{Outcome, failed, not_run};
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupOptions, BackupSummary, StreamBackup,
 };
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::NameFilter;
 
 /// The number of streams that are read in parallel.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use lifeboat_engine::internal::jetstream::ConsumerInfo;
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::count;
 
 use super::redeliveries::PoisonedMessages;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use lifeboat_engine::internal::jetstream::{StreamAdvisory, StreamOperation};
+use lifeboat_client::internal::{StreamAdvisory, StreamOperation};
 use tokio::sync::Notify;
 
 use crate::history::{OBSERVED, OutsideOperation};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use lifeboat_engine::internal::jetstream::{Connection, ConsumerInfo, OutgoingMessage};
+use lifeboat_client::internal::{Connection, ConsumerInfo, OutgoingMessage};
 
 use super::apps::{App, Circumstances, Custody};
 use super::context::DrillContext;

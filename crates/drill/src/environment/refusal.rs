@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::RequestError;
+use lifeboat_client::internal::RequestError;
 use lifeboat_wait::{Probe, until};
 
 use super::consumer_requests::changed;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use lifeboat_archive::internal::StoreKeys;
-use lifeboat_engine::internal::jetstream::DRILL_TAG;
+use lifeboat_client::internal::DRILL_TAG;
 use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use super::access_files::read_access;

@@ -13,7 +13,7 @@ use super::stream_update::repeat;
 use super::workload::connect;
 use crate::history::{AccountFact, Event};
 use crate::spec::StreamSpec;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 
 /// How long a new cluster may take to create a stream.
 const CREATED_WITHIN: Duration = Duration::from_secs(30);

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::step_error::{Outcome, failed};
 use crate::spec::StreamSpec;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 
 /// Changes some fields of a configuration, and keeps the others. Repeat it while it is pending: right after a fault,
 /// requests can fail.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-pub use lifeboat_engine::internal::jetstream::quote;
+pub use lifeboat_client::internal::quote;
 
 /// Quotes a path, and keeps it from looking like an option.
 pub fn quote_path(path: &Path) -> String {

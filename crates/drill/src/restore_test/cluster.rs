@@ -16,8 +16,8 @@ use super::settings::RestoreTestSettings;
 use crate::environment::connect;
 use crate::model::ConfigUsage;
 use lifeboat_archive::internal::offline::is_mirror;
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_engine::internal::backup::{BackupError, RestoreSeries, StreamBackup, TargetAccount};
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
 use lifeboat_model::internal::config::StreamConfig;
 
 /// The storage limits of the servers. Streams with large limits reserve storage that a production cluster has and

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 
 use super::backup_input::BackupInput;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::NameFilter;
 
 /// How long the live system may take to respond.

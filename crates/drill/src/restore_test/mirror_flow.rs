@@ -13,8 +13,8 @@ use super::account::Link;
 use super::check::{Check, CheckName, CheckResult};
 use crate::probe::{ProbeMessage, is_enabled};
 use lifeboat_archive::internal::offline::is_mirror;
+use lifeboat_client::internal::{Connection, RequestError, read_messages};
 use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup, find_misfits};
-use lifeboat_engine::internal::jetstream::{Connection, RequestError, read_messages};
 use lifeboat_model::internal::StoredMessage;
 use lifeboat_model::internal::config::StreamConfig;
 

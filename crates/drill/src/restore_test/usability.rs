@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::check::{Check, CheckName, CheckResult};
 use crate::model::TestResult;
 use crate::probe::{NAME, OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
-use lifeboat_engine::internal::jetstream::{Connection, Delivery, RequestError};
+use lifeboat_client::internal::{Connection, Delivery, RequestError};
 use lifeboat_model::internal::config::StreamConfig;
 
 /// JetStream's error codes for a consumer that is not allowed beside the existing ones: too many consumers, or

@@ -6,7 +6,7 @@ use super::restore::{changed_fields, check_changes, write_changes};
 use crate::environment::{NamedBackup, Transfer, TransferResult, restore_options};
 use crate::spec::{Config, ExistingStream, fields_of};
 use lifeboat_engine::internal::backup::restore_stream;
-use lifeboat_engine::internal::jetstream::RestoreTuning;
+use lifeboat_client::internal::RestoreTuning;
 
 /// Start a restore that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -8,7 +8,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
 use crate::environment::provoke_refusal;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 const MAX_EVERY: u64 = 10_000_000;
 const CONCURRENT_DELETES: usize = 32;

@@ -13,7 +13,7 @@ use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publish
 use crate::spec::notation::merge;
 use crate::spec::{Config, MessageForm, PublishMode};
 use lifeboat_model::internal::count;
-use lifeboat_engine::internal::jetstream::OutgoingMessage;
+use lifeboat_client::internal::OutgoingMessage;
 
 const MAX_MESSAGES: u64 = 10_000_000;
 const WITHIN: Duration = Duration::from_secs(120);

@@ -7,7 +7,7 @@ use crate::environment::provoke_refusal;
 use crate::history::{AppRemoval, ClientEvent};
 use crate::model::StreamSource;
 use lifeboat_model::internal::SubjectPattern;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError, read_messages};
+use lifeboat_client::internal::{Connection, RequestError, read_messages};
 
 const MAX_KEPT: u64 = 10_000_000;
 

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// How long a new meta leader may need to hear from its peers. Nodes that were replaced stay offline for ever.
 const PLACES_WITHIN: Duration = Duration::from_secs(10);

@@ -11,7 +11,7 @@ use super::pair::{Comparison, Pair};
 use super::reader::Reader;
 use super::unchecked::Unchecked;
 use crate::backup::PLACEMENT_PROBE_PREFIX;
-use crate::jetstream::{Connection, Pipeline, StreamInfo};
+use lifeboat_client::internal::{Connection, Pipeline, StreamInfo};
 
 /// The number of small streams that are compared at the same time. Each can read its backup.
 const MAX_COMPARISONS: usize = 32;

@@ -26,9 +26,9 @@ use super::text::names;
 use super::tiers::TierCheck;
 use super::unchecked::Unchecked;
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, RequestError};
 use crate::links::{SurveyedLinks, UNCOUNTED, find_countable};
 use crate::survey::{Health, Observation, Observer, Pace, Quorum, Survey, SystemConnection};
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// The time that is planned for each survey, and for the imports.

@@ -12,7 +12,7 @@ use super::rules::{DEFAULT_MAX_AGE, Rules};
 use super::text::{names, size, span_text};
 use super::{check_consumers, check_regions, check_servers, check_upstreams};
 use crate::continuity::first_time_ns;
-use crate::jetstream::PeerInfo;
+use lifeboat_client::internal::PeerInfo;
 use lifeboat_model::internal::{count, parse_time_ns};
 
 /// Checks the collected state. The worst findings come first.

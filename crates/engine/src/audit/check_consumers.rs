@@ -2,8 +2,8 @@
 
 use super::facts::StreamFacts;
 use super::finding::{Finding, Kind, Severity};
-use crate::jetstream::ConsumerInfo;
 use crate::links::Lead;
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::config::{ConsumerConfig, RetentionPolicy};
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {

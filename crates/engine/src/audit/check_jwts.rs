@@ -7,8 +7,8 @@ use super::finding::Severity::{Critical, Warning};
 use super::system::SystemFinding;
 use super::system::SystemKind::{AccountMissing, JwtOutdated};
 use super::system_backups::SystemBackups;
-use crate::jetstream::Result;
 use crate::survey::{Health, Resolver, Survey, SystemConnection, UNLISTED_JWTS};
+use lifeboat_client::internal::Result;
 use lifeboat_model::internal::SystemFilter;
 
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";

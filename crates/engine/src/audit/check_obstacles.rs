@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::facts::Facts;
 use super::obstacles::{Obstacle, describe_hidden_obstacles, find_account_limits, find_obstacles};
 use super::system::{SystemFinding, SystemKind};
-use crate::jetstream::{Connection, Result};
 use crate::survey::{Health, RollCall, Survey};
+use lifeboat_client::internal::{Connection, Result};
 use lifeboat_model::internal::SystemFilter;
 
 const RESPONSE_WITHIN: Duration = Duration::from_millis(2500);

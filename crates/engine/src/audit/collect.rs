@@ -11,7 +11,7 @@ use super::settling::{ReplicaPoller, settle};
 use super::stalls::note_stalls;
 use super::text::names;
 use crate::backup::{has_marker, withdrawn_subjects};
-use crate::jetstream::{
+use lifeboat_client::internal::{
     Connection, ConsumerInfo, Load, RequestError, StreamInfo, StreamListing, UNSTARTED_STREAM,
 };
 use lifeboat_model::internal::{NameFilter, PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};

@@ -7,8 +7,8 @@ use super::facts::{Facts, StreamFacts};
 
 use super::upstreams::{MirrorProgress, Upstream};
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, RequestError, StreamState, UpstreamInfo};
 use crate::links::{UNCOUNTED, count_own_surplus, describe_surplus};
+use lifeboat_client::internal::{Connection, RequestError, StreamState, UpstreamInfo};
 
 /// Requests the state of all upstreams. Those that were deleted are left out: their copies are archives. Returns
 /// the upstream of each mirror, by the name of the mirror.

@@ -5,7 +5,7 @@ use lifeboat_model::internal::{Identity, Origin, parse_time_ns};
 
 use super::backups::{AccountBackups, Backup};
 use super::confirmation::{Confirmation, Extent};
-use crate::jetstream::quote;
+use lifeboat_client::internal::quote;
 
 /// Whether a pattern matches a stream or a consumer, alone or after `ACCOUNT/`.
 pub(crate) fn is_dismissed(account: Option<&str>, path: &str, patterns: &[Pattern]) -> bool {

@@ -8,8 +8,8 @@ use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork}
 use super::unchecked::Unchecked;
 use super::upstreams::Upstream;
 use crate::continuity::rules_of;
-use crate::jetstream::{ConsumerInfo, PeerInfo, ReplicaState, StreamInfo};
 use crate::survey::Replica;
+use lifeboat_client::internal::{ConsumerInfo, PeerInfo, ReplicaState, StreamInfo};
 
 /// The collected state of an account.
 #[derive(Debug, Clone, Default)]

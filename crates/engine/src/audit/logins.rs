@@ -7,7 +7,7 @@ use super::backups::AccountBackups;
 use super::facts::{Facts, StreamFacts};
 use super::reader::Reader;
 use super::unchecked::Unchecked;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 #[derive(Default)]
 pub(crate) struct LoginLosses {

@@ -5,8 +5,8 @@ use semver::Version;
 use super::finding::Severity;
 use super::text::{names, size};
 use crate::copies::StreamKey;
-use crate::jetstream::{AccountTotals, Usage};
 use crate::survey::{Health, Room, SeenStream, Survey};
+use lifeboat_client::internal::{AccountTotals, Usage};
 use lifeboat_model::internal::config::Storage;
 
 /// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::facts::StreamFacts;
 use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{
+use crate::survey::Survey;
+use lifeboat_client::internal::{
     Connection, ConsumerList, CreationTimes, DATES_RESTORES_SINCE, RESETS_CONSUMERS_SINCE,
     StreamInfo,
 };
-use crate::survey::Survey;
 use lifeboat_model::internal::continuity::{CopyPosition, Sighting};
 
 /// How streams are read.

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::jetstream::ReplicaState;
 use crate::survey::Replica;
+use lifeboat_client::internal::ReplicaState;
 use lifeboat_model::internal::continuity::{Counts, Rules, is_expiry_skew};
 
 /// How a follower's replica compares to the leader's.

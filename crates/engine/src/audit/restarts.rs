@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use super::backups::{AccountBackups, Backup};
 use super::omission::REGROWN;
 use super::unchecked::Unchecked;
-use crate::jetstream::Connection;
 use crate::survey::{RollCall, SeenStream};
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::parse_time_ns;
 

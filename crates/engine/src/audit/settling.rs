@@ -10,9 +10,9 @@ use tokio::time::timeout_at;
 use super::facts::{Facts, StreamFacts};
 use super::stalls::{Stalls, should_flow};
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, DatedReport, RequestError, StreamInfo, StreamState};
 use crate::links::{Flow, Link, Position, Upstream, Verdict, find_stall};
 use crate::survey::{LASTING, Pace, Replica, Watched, watch};
+use lifeboat_client::internal::{Connection, DatedReport, RequestError, StreamInfo, StreamState};
 
 /// How audits repeat the requests whose results may only be temporary.
 pub(super) const PACE: Pace = Pace {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::text::names;
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 
 /// The label of the upstream from which each copy has stalled, by the name of the copy.
 pub(super) type Stalls = BTreeMap<String, String>;

@@ -6,9 +6,9 @@ use super::facts::StreamFacts;
 use super::stalls::should_flow;
 use super::upstreams::{MirrorProgress, Upstream};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::StreamInfo;
 use crate::links::{SurveyedLinks, Verdict};
 use crate::survey::{Observation, SeenStream, Survey};
+use lifeboat_client::internal::StreamInfo;
 
 pub(crate) fn facts_of(seen: &SeenStream) -> StreamFacts {
     let leaderless = seen.consumers.iter().filter(|(_, info)| info.is_none());

@@ -11,8 +11,8 @@ use serde::Serialize;
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Severity, kinds};
 use super::settling::PACE;
-use crate::jetstream::{Connection, MetaGroup, PeerInfo, RequestError};
 use crate::survey::{Quorum, Watched, watch};
+use lifeboat_client::internal::{Connection, MetaGroup, PeerInfo, RequestError};
 
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);

@@ -15,8 +15,8 @@ use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind, Severity};
 use super::rules::Rules;
 use super::upstreams::{MirrorProgress, Upstream};
-use crate::jetstream::{ReplicaState, UpstreamInfo};
 use crate::survey::Replica;
+use lifeboat_client::internal::{ReplicaState, UpstreamInfo};
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 
@@ -58,7 +58,7 @@ fn with_config(mut stream: StreamFacts, key: &str, value: Value) -> StreamFacts 
     stream
 }
 
-fn consumer(config: &Value, group: &Value) -> crate::jetstream::ConsumerInfo {
+fn consumer(config: &Value, group: &Value) -> lifeboat_client::internal::ConsumerInfo {
     let info = json!({ "name": "C", "config": config, "cluster": group, "ack_floor": { "stream_seq": 4, "consumer_seq": 4 } });
     serde_json::from_value(info).unwrap()
 }

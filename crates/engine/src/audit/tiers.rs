@@ -9,8 +9,8 @@ use super::obstacles::{Obstacle, find_account_limits};
 use super::text::names;
 use super::unchecked::Unchecked;
 use crate::backup::for_each_account;
-use crate::jetstream::Connection;
 use crate::survey::Survey;
+use lifeboat_client::internal::Connection;
 
 #[derive(Default)]
 pub(crate) struct TierCheck {

@@ -1,7 +1,7 @@
 //! The state of the streams that mirrors, and streams with sources, copy.
 
 use crate::copies::UpstreamName;
-use crate::jetstream::UpstreamInfo;
+use lifeboat_client::internal::UpstreamInfo;
 
 /// The state of a stream that another one copies.
 #[derive(Debug, Clone)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::jetstream::{Broadcast, Connection, StreamInfo};
+use lifeboat_client::internal::{Broadcast, Connection, StreamInfo};
 
 const HEALTH: &str = "$SYS.REQ.SERVER.PING.HEALTHZ";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use lifeboat_wait::{Probe, until};
 
 use super::error::{BackupError, Result};
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// How long a restore waits until a stream is deleted.
 pub(super) const DELETE_TIMEOUT: Duration = Duration::from_secs(60);

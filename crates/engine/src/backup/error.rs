@@ -3,9 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::jetstream::RequestError;
 use lifeboat_archive::internal::ArchiveError;
 use lifeboat_archive::internal::offline::OfflineError;
+use lifeboat_client::internal::RequestError;
 
 /// The result of a backup or restore function.
 pub type Result<T, E = BackupError> = std::result::Result<T, E>;

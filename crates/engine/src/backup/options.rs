@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use super::error::Result;
 use super::family::Family;
 use super::overrides::Overrides;
-use crate::jetstream::{Connection, RestoreTuning, SnapshotOptions};
+use lifeboat_client::internal::{Connection, RestoreTuning, SnapshotOptions};
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::Allowances;
 

@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 use super::plan::restore_plan::RestorePlan;
 use super::plan::upload_form::{lift_size_limit, reservation_of};
 use super::restore_marker::{add_abandoned_marker, remove_marker};
-use crate::jetstream::{Connection, StreamState};
+use lifeboat_client::internal::{Connection, StreamState};
 
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -13,7 +13,7 @@ use super::plan::kept_stream::MergedRestore;
 use super::plan::restore_plan::RestorePlan;
 use super::reservations::Reservations;
 use super::stream_backup::StreamBackup;
-use crate::jetstream::{Connection, Turn};
+use lifeboat_client::internal::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
 pub(crate) type Stop<'a> = Shared<BoxFuture<'a, ()>>;

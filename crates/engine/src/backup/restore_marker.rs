@@ -9,7 +9,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Map, Value, json};
 
 use super::error::{BackupError, Result};
-use crate::jetstream::{Connection, Liveness, RequestError};
+use lifeboat_client::internal::{Connection, Liveness, RequestError};
 
 /// The metadata key of the marker. Its value is a subject on which the running restore responds.
 pub(super) const KEY: &str = "lifeboat-restoring";

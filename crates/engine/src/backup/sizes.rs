@@ -2,8 +2,8 @@
 
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
-use crate::jetstream::{Connection, KnownSizes, StreamInfo};
 use lifeboat_archive::internal::{Archive, Level, Message, Scan};
+use lifeboat_client::internal::{Connection, KnownSizes, StreamInfo};
 use lifeboat_model::internal::Sequences;
 
 /// The bytes that a stream with memory storage counts for a message, in addition to its content.

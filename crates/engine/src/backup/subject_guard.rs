@@ -18,7 +18,7 @@ use super::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use super::error::{BackupError, Result};
 use super::restore_marker::set_metadata;
 use super::undo::refusal;
-use crate::jetstream::{Connection, RequestError, absolute};
+use lifeboat_client::internal::{Connection, RequestError, absolute};
 use lifeboat_model::internal::PLACEHOLDER_PREFIX;
 use lifeboat_model::internal::config::StreamConfig;
 

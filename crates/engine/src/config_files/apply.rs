@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::error::{ConfigFilesError, Result};
 use super::plan::{Action, Plan, Step};
-use crate::jetstream::{Connection, Load, RequestError};
+use lifeboat_client::internal::{Connection, Load, RequestError};
 
 /// How long requests are repeated while there is no leader. An election takes up to nine seconds, and can fail.
 const COMPLETED_WITHIN: Duration = Duration::from_secs(30);

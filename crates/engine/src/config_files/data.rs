@@ -11,13 +11,13 @@ use super::file;
 use crate::backup::{
     BackupError, BackupOptions, BackupSummary, Progress, back_up_stream, run_blocking,
 };
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{
     BackupFiles, OfflineError, RewriteOptions, Staging, VerifyResult, convert, verify,
 };
 use lifeboat_archive::internal::{
     Archive, ArchiveFormat, BackupLayout, Level, ReadCallback, write_gzipped,
 };
+use lifeboat_client::internal::Connection;
 
 /// The saved data of a stream.
 #[derive(Debug, Serialize)]

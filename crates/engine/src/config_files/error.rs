@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use crate::backup::BackupError;
-use crate::jetstream::RequestError;
 use lifeboat_archive::internal::offline::OfflineError;
+use lifeboat_client::internal::RequestError;
 
 /// The result of saving or applying configurations.
 pub type Result<T, E = ConfigFilesError> = std::result::Result<T, E>;

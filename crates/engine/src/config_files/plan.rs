@@ -11,7 +11,7 @@ use super::read::{Config, SavedConfigs};
 use super::removals::{Update, find_removals};
 use super::repeats::find_repeats;
 use crate::backup::BackupError;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::{
     Change, ConfigKind, config_to_create, config_to_update, differences,
 };

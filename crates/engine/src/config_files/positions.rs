@@ -13,7 +13,7 @@ use super::read::{Config, SavedConfigs};
 use super::witnesses::{Doubt, Evidence, Verdict, verify_position};
 use crate::backup::BackupError;
 use crate::copies::SOURCE_HEADER;
-use crate::jetstream::{Connection, Load, RequestError};
+use lifeboat_client::internal::{Connection, Load, RequestError};
 use lifeboat_model::internal::config::config_to_create;
 use lifeboat_model::internal::finding::{Finding, Findings, Kind, topics};
 use lifeboat_model::internal::upstreams;

@@ -21,7 +21,7 @@ use super::error::Result;
 use super::read::Config;
 use super::timers::{HeaderSearch, Timer};
 use crate::backup::{BackupError, Eviction, StoredAmount};
-use crate::jetstream::{Connection, RequestError, StreamState};
+use lifeboat_client::internal::{Connection, RequestError, StreamState};
 
 /// More than any limit admits.
 const EVERYTHING: StoredAmount = StoredAmount {

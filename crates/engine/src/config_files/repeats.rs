@@ -13,7 +13,7 @@ use super::error::Result;
 use super::removals::Update;
 use crate::backup::BackupError;
 use crate::copies::{UpstreamName, filters_of, mapping_of};
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 const START_FIELDS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 

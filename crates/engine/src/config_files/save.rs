@@ -13,12 +13,12 @@ use super::file::{consumer_file, stream_file, write};
 use super::saved_positions::{Positions, write_positions};
 use super::witnesses::Evidence;
 use crate::backup::{BackupError, BackupSummary, Progress, Slots};
-use crate::jetstream::{
-    AccountTotals, Connection, ConsumerInfo, ConsumerList, Load, Pipeline, RequestError, StreamInfo,
-};
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_client::internal::{
+    AccountTotals, Connection, ConsumerInfo, ConsumerList, Load, Pipeline, RequestError, StreamInfo,
+};
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::config::{ConfigKind, config_to_save};
 use lifeboat_model::internal::finding::{Finding, Findings, Topic, topics};

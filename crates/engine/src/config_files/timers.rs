@@ -10,7 +10,7 @@ use futures_util::TryStreamExt as _;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::exact_header;
 
-use crate::jetstream::{Connection, RequestError, StreamState, read_messages};
+use lifeboat_client::internal::{Connection, RequestError, StreamState, read_messages};
 
 /// The largest stream that is searched. Each message takes a request.
 const MAX_MESSAGES: u64 = 100_000;

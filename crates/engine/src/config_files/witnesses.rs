@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::copies::SOURCE_HEADER;
-use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_archive::internal::StreamState;
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_client::internal::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_model::internal::{Identity, Life, StoredMessage, parse_time_ns};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use super::keys::KeyReader;
 use super::last_values::LastValues;
 use super::live::{own_time_ns, sight_stream, workers_of};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, ConsumerList, RequestError, StreamInfo};
+use lifeboat_client::internal::{Connection, ConsumerList, RequestError, StreamInfo};
 use lifeboat_model::internal::continuity::{
     CopyPosition, Ledger, Mark, Probe, Relation, Sighting, explain, find_other_history, relate,
     wanted,

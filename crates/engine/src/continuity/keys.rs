@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::last_values::{LastValues, chunks_of, ends_history, store_of, subject_digest};
 use super::unreplaced::Unreplaced;
-use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
+use lifeboat_client::internal::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::continuity::{KeyChanges, Sighting};
 

@@ -4,11 +4,11 @@ use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
 use crate::copies::StreamKey;
-use crate::jetstream::{
+use lifeboat_archive::internal::offline::sha256;
+use lifeboat_client::internal::{
     ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
     receives_all,
 };
-use lifeboat_archive::internal::offline::sha256;
 use lifeboat_model::internal::continuity::{
     Counts, CurrentPosition, Mark, Rules, Sighting, Worker,
 };

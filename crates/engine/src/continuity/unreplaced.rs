@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::last_values::{LastValues, ends_history};
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 use lifeboat_model::internal::continuity::KeyChanges;
 use lifeboat_model::internal::{Retention, Sequences};
 

@@ -12,10 +12,10 @@ use serde_json::{Map, Value};
 
 use super::judge::{Flow, Gap, Stall};
 use crate::copies::{STARTS, UpstreamName};
-use crate::jetstream::{
+use lifeboat_archive::internal::Consumer;
+use lifeboat_client::internal::{
     ConsumerInfo, StreamInfo, StreamState, UpstreamInfo, is_unused_holder, reader_of,
 };
-use lifeboat_archive::internal::Consumer;
 
 /// Upstreams send a heartbeat every second.
 const DOUBTFUL_SILENCE: Duration = Duration::from_secs(20);

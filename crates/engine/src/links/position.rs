@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::judge::Position;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, mapping_of};
-use crate::jetstream::{Connection, RequestError, StreamInfo, read_messages};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo, read_messages};
 use lifeboat_model::internal::StoredMessage;
 use lifeboat_model::internal::continuity::LastCopied;
 

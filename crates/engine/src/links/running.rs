@@ -19,7 +19,7 @@ use super::search_budget::SearchBudget;
 use super::surplus::{find_surplus, visible_surplus};
 use crate::continuity::first_time_ns;
 use crate::copies::{UpstreamName, short_hash};
-use crate::jetstream::{Connection, ConsumerList, StreamInfo, UpstreamInfo};
+use lifeboat_client::internal::{Connection, ConsumerList, StreamInfo, UpstreamInfo};
 use lifeboat_model::internal::continuity::{CopyDoubt, Fit, LastCopied, Mark, UpstreamStart};
 use lifeboat_model::internal::parse_time_ns;
 

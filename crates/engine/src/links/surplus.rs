@@ -7,8 +7,8 @@
 use semver::Version;
 
 use crate::copies::{StreamKey, filters_of};
-use crate::jetstream::{Connection, RequestError, StreamInfo};
 use crate::survey::{SeenStream, Survey};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 
 const KEEPS_SEQUENCES_SINCE: Version = Version::new(2, 14, 0);
 

@@ -3,8 +3,8 @@
 use super::flow::{Contact, find_stall, is_waiting};
 use super::judge::{Flow, Link, Position, Upstream};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{ConsumerInfo, StreamInfo, StreamState};
 use crate::survey::{Imports, Observation, SeenStream, Survey};
+use lifeboat_client::internal::{ConsumerInfo, StreamInfo, StreamState};
 
 #[derive(Clone, Copy)]
 pub(crate) struct SurveyedLinks<'a> {

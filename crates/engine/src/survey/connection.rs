@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, timeout_at};
 
 use super::roll_call::RollCall;
-use crate::jetstream::{ConnectSettings, Connection, RequestError, Result};
+use lifeboat_client::internal::{ConnectSettings, Connection, RequestError, Result};
 use lifeboat_model::internal::Origin;
 
 const PARALLEL_LOGINS: usize = 16;

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::roll_call::RollCall;
 use super::streams::Survey;
 use crate::copies::StreamKey;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// The error of a replica whose account was unknown when its server started. Only a restart repairs it (measured on 2.10.26,
 /// 2.12.8 and 2.15.1).

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 use super::roll_call::RollCall;
 use super::streams::{SeenStream, Survey};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{Connection, RequestError, Result};
 use lifeboat_archive::internal::offline::{ImportedStream, is_mirror};
+use lifeboat_client::internal::{Connection, RequestError, Result};
 use lifeboat_model::internal::{SubjectPattern, copy_configs};
 
 const PARALLEL_ACCOUNTS: usize = 8;

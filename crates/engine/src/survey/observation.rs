@@ -12,7 +12,7 @@ use super::health::Health;
 use super::imports::Imports;
 use super::streams::Survey;
 use super::watch::{LASTING, Pace, Watched, watch};
-use crate::jetstream::Result;
+use lifeboat_client::internal::Result;
 
 #[derive(Debug, Default)]
 #[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]

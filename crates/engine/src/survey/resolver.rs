@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::connection::SystemConnection;
 use super::imports::account_detail;
-use crate::jetstream::{Broadcast, Jwt, RequestError, Result};
 use lifeboat_archive::internal::is_valid_name;
+use lifeboat_client::internal::{Broadcast, Jwt, RequestError, Result};
 
 const LIST: &str = "$SYS.REQ.CLAIMS.LIST";
 const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";

@@ -8,8 +8,10 @@ use serde_json::json;
 
 use super::room::Room;
 use super::server::Server;
-use crate::jetstream::{Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ};
 use lifeboat_archive::internal::offline::short_hash;
+use lifeboat_client::internal::{
+    Broadcast, Connection, PeerInfo, RequestError, Result, SERVER_PING_JSZ,
+};
 use lifeboat_model::internal::config::Storage;
 use lifeboat_model::internal::{Origin, count};
 

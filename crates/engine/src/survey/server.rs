@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::room::Room;
-use crate::jetstream::sync_delay;
+use lifeboat_client::internal::sync_delay;
 use lifeboat_model::internal::config::Storage;
 use lifeboat_model::internal::parse_time_ns;
 

@@ -15,11 +15,11 @@ use super::roll_call::{Quorum, RollCall, peer_name};
 
 use super::server::Server;
 use crate::copies::StreamKey;
-use crate::jetstream::{
+use lifeboat_archive::internal::is_valid_name;
+use lifeboat_client::internal::{
     Broadcast, Connection, ConsumerInfo, PeerInfo, ReplicaState, Result, SERVER_PING_JSZ,
     StreamInfo,
 };
-use lifeboat_archive::internal::is_valid_name;
 use lifeboat_model::internal::config::{ConsumerConfig, Storage};
 use lifeboat_model::internal::parse_time_ns;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
-use crate::jetstream::Result;
+use lifeboat_client::internal::Result;
 
 /// A difference has to last this long before anything rests on it.
 pub(crate) const LASTING: Duration = Duration::from_secs(4);

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Map, Value};
 
 use crate::backup::AccountPlan;
-use crate::jetstream::Connection;
 use crate::survey::{Placement, RollCall, Survey};
 use lifeboat_archive::internal::offline::AccountEntry;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::topics;
 

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::backup::{BackupError, Result, for_each_account};
-use crate::jetstream::Jwt;
 use crate::survey::{Resolver, SystemConnection};
 use lifeboat_archive::internal::offline::AccountEntry;
+use lifeboat_client::internal::Jwt;
 
 /// What a restore does with the JWT of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

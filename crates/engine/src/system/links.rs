@@ -13,10 +13,10 @@ use crate::backup::{
     refuse_replaced_readers,
 };
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::Connection;
 use crate::links::{CHECK_TIMEOUT, SearchBudget};
 use crate::survey::{Imports, Survey, SystemConnection, find_imports};
 use lifeboat_archive::internal::offline::AccountEntry;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::topics;
 
 /// Checks that each prefix leads to the same account as at the backup.

@@ -10,9 +10,11 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 
 use crate::backup::{BackupError, Result, for_each_account};
-use crate::jetstream::{ConnectSettings, Connection, Jwt, KeyFile, Login, RequestError, absolute};
 use crate::survey::SystemConnection;
 use lifeboat_archive::internal::offline::LoginSource;
+use lifeboat_client::internal::{
+    ConnectSettings, Connection, Jwt, KeyFile, Login, RequestError, absolute,
+};
 
 /// `nsc` keeps a file at `keys/creds/OPERATOR/ACCOUNT/USER.creds`.
 const MAX_DEPTH: usize = 5;

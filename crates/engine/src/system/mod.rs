@@ -4,7 +4,7 @@
 //!
 //! ```no_run
 //! use lifeboat_archive::internal::offline::LoginSource;
-//! use lifeboat_engine::internal::jetstream::read_context;
+//! use lifeboat_client::internal::read_context;
 //! use lifeboat_engine::internal::system::{Logins, SystemConnection, SystemOptions, back_up_system};
 //!
 //! # async fn nightly() -> Result<(), Box<dyn std::error::Error>> {

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::logins::Logins;
 use crate::backup::AccountPlan;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::Connection;
 use crate::links::RunningCopy;
 use crate::survey::{Imports, Survey, SystemConnection};
+use lifeboat_client::internal::Connection;
 
 /// An account whose restore is planned.
 #[derive(Debug)]

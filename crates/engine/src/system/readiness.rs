@@ -10,8 +10,8 @@ use serde_json::json;
 use super::jwts::refusal;
 use super::roster::HEALTH_WITHIN;
 use crate::backup::{BackupError, Result};
-use crate::jetstream::ACCOUNT_LOAD_TIMEOUT;
 use crate::survey::{Health, RollCall, SystemConnection};
+use lifeboat_client::internal::ACCOUNT_LOAD_TIMEOUT;
 
 /// How long a cluster that has just started may take to elect its meta leader.
 const ELECTION_WITHIN: Duration = Duration::from_secs(40);

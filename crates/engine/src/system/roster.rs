@@ -11,12 +11,12 @@ use super::logins::{Logins, Sessions};
 use super::options::SystemOptions;
 use crate::backup::{AccountOptions, BackupError, Result, for_each_account, now};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{Connection, Exporter, Jwt, Membership, RequestError};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
 };
 use lifeboat_archive::internal::compat::remarks::{AccountMention, UNLISTED_JWTS};
 use lifeboat_archive::internal::offline::{AccountEntry, SystemRecord};
+use lifeboat_client::internal::{Connection, Exporter, Jwt, Membership, RequestError};
 use lifeboat_model::internal::{NameFilter, count};
 
 /// The time for listing the streams of all accounts.

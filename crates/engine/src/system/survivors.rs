@@ -5,9 +5,9 @@ use glob::Pattern;
 use crate::audit::{Lack, StreamFacts, describe_lacks, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
 use crate::copies::StreamKey;
-use crate::jetstream::Connection;
 use crate::survey::Survey;
 use lifeboat_archive::internal::offline::AccountFiles;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::{Identity, NameFilter, Origin};
 
 fn streams_with(plan: &AccountPlan, action: Action) -> Vec<String> {

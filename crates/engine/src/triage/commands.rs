@@ -13,9 +13,9 @@ use super::task::{
 use super::variables::{conflicting_variables, has_user};
 use crate::audit::SavedSystem;
 use crate::copies::StreamKey;
-use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::internal::files::is_repository;
 use lifeboat_archive::internal::offline::LoginSource;
+use lifeboat_client::internal::{absolute, option_words};
 
 /// Passes the password of `--sys-user` on to `nats`. The shell reports a variable that is not set.
 const SYSTEM_PASSWORD: &str = r#"NATS_PASSWORD="${LIFEBOAT_SYS_PASSWORD:?}" "#;

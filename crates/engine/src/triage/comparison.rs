@@ -40,7 +40,7 @@ use crate::audit::{
 };
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::NameFilter;
 
 impl Situation {

@@ -10,7 +10,7 @@ use super::result::{Action, Step};
 use super::steps;
 use super::task::Invocation;
 use crate::copies::StreamKey;
-use crate::jetstream::{absolute, option_words};
+use lifeboat_client::internal::{absolute, option_words};
 
 const NOT_IN_FILE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 const SALVAGE: [&str; 2] = [

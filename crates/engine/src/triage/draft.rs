@@ -6,7 +6,7 @@ use super::result::{Action, Step};
 use super::situation::Situation;
 use super::task::{Invocation, SOME_CONTEXT, Task};
 use crate::copies::StreamKey;
-use crate::jetstream::option_words;
+use lifeboat_client::internal::option_words;
 
 const SYNC_DISKS: &str =
     "Run `sync` on each server, because nats-server does not flush a restored stream to its disk.";

@@ -18,8 +18,8 @@ use super::situation::{AccountLogins, Situation};
 use crate::audit::SystemBackups;
 use crate::backup::for_each_account;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::RequestError;
 use crate::links::{Comparison, Depth, ForkSearch, Readable};
+use lifeboat_client::internal::RequestError;
 
 /// The part of the remaining time in which further messages are compared, after the anchors of all copies.
 const SHARE_OF_TIME: u32 = 2;

@@ -9,8 +9,8 @@ use super::outage::Need;
 use super::result::{Case, Condition};
 use super::stream::Stream;
 use crate::copies::StreamKey;
-use crate::jetstream::StreamInfo;
 use crate::survey::{Observation, SeenStream};
+use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::finding::topics;
 
 /// The limit that a stream has reached.

@@ -8,11 +8,11 @@ use super::result::Case::Unknown;
 use super::situation::Situation;
 use super::stream::Stream;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::reader_of;
 use crate::links::{
     Comparison, Position, Stall, Verdict, describe_reset, describe_surplus, is_set_back_by_server,
     recreation_warning, restart_source,
 };
+use lifeboat_client::internal::reader_of;
 use lifeboat_model::internal::{RetentionPolicy, count};
 
 /// The verdict on the link of a copy to one upstream.

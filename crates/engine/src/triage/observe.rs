@@ -20,12 +20,12 @@ use crate::audit::{
 };
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::copies::StreamKey;
-use crate::jetstream::{Connection, StreamInfo};
 use crate::links::{Copied, SurveyedLinks, find_position};
 use crate::survey::{
     Health, Observation, Observer, Pace, Resolver, SeenStream, Survey, SystemConnection,
     UNLISTED_JWTS, is_same_node,
 };
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::did_you_mean;
 
 /// The least time of a single request, and of the requests after the last survey. Both grow with the time limit.
@@ -187,7 +187,7 @@ impl Situation {
         accounts: &BTreeSet<String>,
         saved: &BTreeMap<String, u64>,
         within: Duration,
-    ) -> crate::jetstream::Result<()> {
+    ) -> lifeboat_client::internal::Result<()> {
         match Resolver::open(system, within).await? {
             Some(resolver) if resolver.can_store() => {
                 self.expired = resolver.find_expired(accounts).await?;

@@ -12,7 +12,7 @@ use super::stream::Stream;
 use crate::audit::{Absence, Backup, BackupContent};
 use crate::backup::{Baseline, MESSAGE_ARCHIVES_SINCE, has_marker, restore_subjects};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::absolute;
+use lifeboat_client::internal::absolute;
 
 impl<'a> Commands<'a> {
     pub(super) fn evidence_of(self, key: &'a StreamKey, finding: &'a Finding) -> Evidence {

@@ -10,9 +10,9 @@ use serde_json::Value;
 use super::result::NodeState;
 use crate::audit::{Absence, Backup, Difference, Obstacle, Unchecked, compare_replicas};
 use crate::copies::{StreamKey, short_hash};
-use crate::jetstream::{Connection, StreamInfo};
 use crate::links::{Creation, Fork, Position, Recollection, Restart, SurveyedLinks};
 use crate::survey::{Observation, RollCall, SeenStream, is_same_node};
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::parse_time_ns;
 
 pub(super) const UNKNOWN_ACCOUNT: &str = "is unknown to the servers";

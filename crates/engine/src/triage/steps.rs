@@ -4,8 +4,8 @@ use super::commands::Commands;
 use super::result::{Action, NodeState, Step};
 use super::task::{Command, MetaRequest, Task, line};
 use crate::copies::StreamKey;
-use crate::jetstream::quote;
 use crate::survey::{Placement, Server};
+use lifeboat_client::internal::quote;
 
 /// Stands for the directory of a server that does not respond.
 const SOME_STORE: &str = "STORE_DIR";

@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 use super::finding::list;
 use super::situation::{AccountLogins, Situation};
 use crate::backup::for_each_account;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::Storage;
 
 impl Situation {

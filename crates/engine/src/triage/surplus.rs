@@ -15,8 +15,8 @@ use super::situation::{AccountLogins, Situation};
 
 use crate::backup::for_each_account;
 use crate::copies::StreamKey;
-use crate::jetstream::StreamInfo;
 use crate::links::{UNCOUNTED, count_surplus, find_countable, visible_surplus};
+use lifeboat_client::internal::StreamInfo;
 
 impl Situation {
     /// It has to run before any message is read.

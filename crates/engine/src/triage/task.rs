@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::jetstream::{Broadcast, quote};
 use crate::survey::SystemConnection;
+use lifeboat_client::internal::{Broadcast, quote};
 
 /// Stands for the context of an account whose login is unknown.
 pub(super) const SOME_CONTEXT: &str = "ACCOUNT_CONTEXT";

@@ -5,7 +5,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use crate::jetstream::{ConnectSettings, KeyFile, Login, read_context};
+use lifeboat_client::internal::{ConnectSettings, KeyFile, Login, read_context};
 
 const CONNECTION_VARIABLES: [&str; 11] = [
     "NATS_URL",

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::AccountOptions;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_repository::internal::{
     ExportOptions, Moment, PruneOptions, Recipients, Repository, RepositoryError, Round, Writer,

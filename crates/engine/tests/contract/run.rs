@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use lifeboat_client::internal::{Connection, SnapshotOptions};
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountRestoreOptions, BackupOptions, RestoreOptions, back_up_account,
     plan_account, restore_account,
 };
-use lifeboat_engine::internal::jetstream::{Connection, SnapshotOptions};
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::Kind;
 use lifeboat_wait::pause_for;

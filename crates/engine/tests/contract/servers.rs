@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login};
+use lifeboat_client::internal::{ConnectSettings, Connection, Login};
 use lifeboat_harness::{Cluster, Credentials, Runtime, ServerRequest};
 use semver::Version;
 use tempfile::TempDir;

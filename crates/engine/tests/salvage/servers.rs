@@ -4,7 +4,7 @@ use std::fs;
 
 use futures_util::StreamExt as _;
 use lifeboat_archive::internal::offline::SalvageOptions;
-use lifeboat_engine::internal::jetstream::read_messages;
+use lifeboat_client::internal::read_messages;
 
 use crate::damage::{Damage, How};
 use crate::fixture::{Fixture, Kind, STREAM, Shape, TIMEOUT};

@@ -12,8 +12,8 @@ use crate::part;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{AccountOptions, Baseline, Changes, back_up_changes};
-use lifeboat_engine::internal::jetstream::Connection;
 
 pub(super) struct Job {
     pub(super) stream: String,

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::request_log::RequestLog;
-use lifeboat_engine::internal::jetstream::{Connection, Deafness};
+use lifeboat_client::internal::{Connection, Deafness};
 
 /// How long the first point waits for the subscription.
 const START_WITHIN: Duration = Duration::from_secs(2);

@@ -3,8 +3,8 @@
 use crate::error::{RepositoryError, Result};
 use crate::point::Point;
 use crate::repository::Repository;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::BackupError;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::{Identity, Origin};
 
 /// The accounts of the next point.

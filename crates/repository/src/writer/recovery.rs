@@ -7,8 +7,8 @@ use crate::error::{Result, unless_damaged};
 use crate::incident::Incident;
 use crate::point::Point;
 use crate::store::Store;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{Baseline, Changes, Continuity, StreamChange};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::finding::{Findings, topics};
 
 pub(super) struct RecoverySearch<'a> {

@@ -9,8 +9,8 @@ use super::pace::Pace;
 use super::round::Round;
 use super::stages::Writer;
 use crate::error::{RepositoryError, Result};
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{AccountProgress, BackupError};
-use lifeboat_engine::internal::jetstream::Connection;
 
 /// How often a point is tried if other writers are faster.
 const MAX_ATTEMPTS: usize = 5;

@@ -22,11 +22,11 @@ use crate::incident::Incident;
 use crate::point::{Point, now};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{
     AccountJob, AccountOptions, AccountProgress, Baseline, Changes, PLACEMENT_PROBE_PREFIX,
     back_up_changes_together,
 };
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::finding::{Findings, topics};
 

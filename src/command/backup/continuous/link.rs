@@ -11,7 +11,7 @@ use lifeboat_wait::pause_for;
 use super::scout::{Finding, Opening, Scout};
 use crate::cli::Connect;
 use crate::command::{Failure, connect};
-use lifeboat_engine::internal::jetstream::{Connection, ServerComparison, Succession};
+use lifeboat_client::internal::{Connection, ServerComparison, Succession};
 use lifeboat_model::internal::NameFilter;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

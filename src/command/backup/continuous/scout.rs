@@ -3,7 +3,7 @@
 use futures_util::future::BoxFuture;
 
 use crate::command::Failure;
-use lifeboat_engine::internal::jetstream::{Connection, ServerComparison};
+use lifeboat_client::internal::{Connection, ServerComparison};
 use lifeboat_model::internal::NameFilter;
 
 pub(super) type Opening = BoxFuture<'static, Result<Connection, Failure>>;

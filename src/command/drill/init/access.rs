@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use lifeboat_drill::internal::access::{Access, Account, User, account_of_login, read_jwt};
-use lifeboat_engine::internal::jetstream::{
+use lifeboat_client::internal::{
     ConnectSettings, KeyFile, Login, context_names, read_context, selected_context,
 };
+use lifeboat_drill::internal::access::{Access, Account, User, account_of_login, read_jwt};
 use toml::{Table, Value};
 
 use crate::cli::DrillInit;

@@ -6,8 +6,8 @@ pub(super) mod files;
 use std::path::Path;
 use std::sync::Arc;
 
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::config_files::{SaveOptions, read_all, save};
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use lifeboat_model::internal::NameFilter;

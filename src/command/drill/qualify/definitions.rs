@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::{ConnectSettings, Connection, Login, RequestError};
+use lifeboat_client::internal::{ConnectSettings, Connection, Login, RequestError};
 use lifeboat_harness::{Cluster, Runtime, ServerBinary, ServerConfig};
 use serde_json::{Map, Value};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::config_files::read_all;
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_harness::ServerBinary;
 use lifeboat_model::internal::finding::{Findings, Kind};
 use lifeboat_model::internal::{NameFilter, count};

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_compare::{Feature, Features};
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
 use lifeboat_model::internal::count;
 
 use crate::cli::Qualify;

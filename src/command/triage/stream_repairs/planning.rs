@@ -12,10 +12,10 @@ use crate::command::triage::consumer_repairs::ConsumerRepair;
 use crate::command::triage::saved_backups::{Connections, log_in, open_backup};
 use crate::exit::Exit;
 use crate::report::recovery_plan::PlanReport;
+use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::{
     Change, Forecast, LossSource, RecoveryPlan, RecoveryRequest, StreamLoss, SystemStream,
 };
-use lifeboat_engine::internal::jetstream::Connection;
 use lifeboat_engine::internal::triage::recovery::{
     Journal, RepairState, StreamRecord, StreamSources, StreamTask, StreamWork,
 };

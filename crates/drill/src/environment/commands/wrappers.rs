@@ -25,7 +25,7 @@ const REFUSAL: &str = "LIFEBOAT_DRILL_REFUSAL";
 const MAX_NOTES: usize = 10;
 pub(super) const PROGRAM: &str = "lifeboat";
 pub(super) const WRITABLE: &str = "LIFEBOAT_DRILL_WRITABLE";
-pub(super) const SERVERS: &str = lifeboat_engine::internal::jetstream::DRILL_SERVERS_VARIABLE;
+pub(super) const SERVERS: &str = lifeboat_client::internal::DRILL_SERVERS_VARIABLE;
 
 /// The addresses that the commands of a drill may connect to, such as `127.0.0.1:40123`.
 #[derive(Debug)]

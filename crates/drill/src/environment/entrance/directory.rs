@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lifeboat_engine::internal::jetstream::Jwt;
+use lifeboat_client::internal::Jwt;
 use lifeboat_harness::Credentials;
 use lifeboat_harness::internal::UserDirectory;
 use serde_json::{Map, Value};

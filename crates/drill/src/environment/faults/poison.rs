@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::OutgoingMessage;
+use lifeboat_client::internal::OutgoingMessage;
 
 use crate::environment::apps::{App, Hit};
 use crate::environment::consumption::CONSUMED_WITHIN;

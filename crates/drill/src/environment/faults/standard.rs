@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_wait::pause_for;
 use tokio::sync::oneshot;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::future::select_ok;
 use futures_util::stream::{iter, select_all};
-use lifeboat_engine::internal::jetstream::StreamInventory;
+use lifeboat_client::internal::StreamInventory;
 use lifeboat_wait::pause_for;
 use tokio::time::timeout;
 

@@ -9,7 +9,7 @@ use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
 use crate::model::Routing;
 use crate::spec::StreamSpec;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_model::internal::{Retention, StoredMessage, upstreams};
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,

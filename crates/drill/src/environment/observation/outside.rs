@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::select_all;
-use lifeboat_engine::internal::jetstream::{StreamAdvisory, StreamOperation};
+use lifeboat_client::internal::{StreamAdvisory, StreamOperation};
 use lifeboat_wait::pause_for;
 
 use super::inventories::Unlisted;

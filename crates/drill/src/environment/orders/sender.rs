@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::{Connection, OutgoingMessage};
+use lifeboat_client::internal::{Connection, OutgoingMessage};
 use lifeboat_wait::{Probe, pause_for, until};
 
 use crate::checker::Activity;

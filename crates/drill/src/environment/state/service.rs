@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Digest;
 use tokio::sync::{oneshot, watch};
 

@@ -6,7 +6,7 @@ use super::outcome::publish_outcome;
 use super::publisher::Publisher;
 use super::recorder::ANSWER_WITHIN;
 use crate::history::{ClientEvent, PublishOutcome};
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 
 /// Earlier servers have no batches, or reject those whose messages have ids.
 const BATCHES_SINCE: Version = Version::new(2, 12, 1);

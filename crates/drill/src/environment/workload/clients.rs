@@ -9,9 +9,7 @@ use lifeboat_wait::{Probe, until};
 use tokio::sync::{RwLock, RwLockReadGuard, watch};
 
 use super::switches::Switches;
-use lifeboat_engine::internal::jetstream::{
-    ConnectSettings, Connection, KeyFile, Login, RequestError,
-};
+use lifeboat_client::internal::{ConnectSettings, Connection, KeyFile, Login, RequestError};
 
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);
 

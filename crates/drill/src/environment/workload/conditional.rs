@@ -8,7 +8,7 @@ use super::outcome::publish_outcome;
 use super::publisher::Publisher;
 use super::recorder::ANSWER_WITHIN;
 use crate::history::ClientEvent;
-use lifeboat_engine::internal::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 
 impl Publisher {
     /// Lets two clients update the same subject at once. Returns how many succeeded.

@@ -15,7 +15,7 @@ use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use crate::history::{AccountFact, AckOutcome, ClientEvent, Event};
 use crate::model::ConsumerRules;
 use crate::spec::{Reaction, StreamSpec, Workers, Workload};
-use lifeboat_engine::internal::jetstream::{Delivery, PullConsumer};
+use lifeboat_client::internal::{Delivery, PullConsumer};
 
 const PULL_BATCH: usize = 100;
 /// After this many deliveries, pulls are larger. Otherwise the round trips of the acknowledgements would limit the rate.

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use crate::history::{AppRemoval, PublishOutcome};
 use crate::model::matches;
 use crate::spec::{MessageForm, StreamSpec, example_subject, in_turn};
-use lifeboat_engine::internal::jetstream::RequestError;
+use lifeboat_client::internal::RequestError;
 
 #[derive(Clone, Default)]
 pub(crate) struct Customization {

@@ -4,7 +4,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::recorder::ANSWER_WITHIN;
 use crate::history::{PubAck, PublishOutcome};
-use lifeboat_engine::internal::jetstream::{Acknowledgement, Connection, RequestError};
+use lifeboat_client::internal::{Acknowledgement, Connection, RequestError};
 
 /// A client would buffer a message for the whole outage, and send it after its time is over. Such messages would take the
 /// sequences and keys of lost ones without an acknowledgement, and so hide their loss.

@@ -20,7 +20,7 @@ use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use super::turns::Turns;
 use crate::history::{ClientEvent, Event, PublishOutcome};
 use crate::spec::{PublishMode, StreamSpec, Workload};
-use lifeboat_engine::internal::jetstream::{Connection, OutgoingMessage};
+use lifeboat_client::internal::{Connection, OutgoingMessage};
 use lifeboat_model::internal::Digest;
 
 /// The most concurrent publishes of the workload. If servers hang, publishers wait.

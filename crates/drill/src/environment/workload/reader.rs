@@ -5,9 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use crate::model::ConsumerRules;
-use lifeboat_engine::internal::jetstream::{
-    Connection, Delivery, PullConsumer, PushSubscription, Result,
-};
+use lifeboat_client::internal::{Connection, Delivery, PullConsumer, PushSubscription, Result};
 
 const PULL_EXPIRES: Duration = Duration::from_millis(500);
 const SHORTEST_PULL: Duration = Duration::from_millis(10);

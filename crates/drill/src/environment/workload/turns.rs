@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use lifeboat_engine::internal::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// Clients that take turns, each with a limit of concurrent publishes.
 pub(super) struct Turns {

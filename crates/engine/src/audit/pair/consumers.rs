@@ -6,7 +6,7 @@ use crate::audit::dismissal::acceptance_of;
 use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
 use crate::backup::{ConsumerSite, PositionLoss};
-use crate::jetstream::{ConsumerInfo, StreamInfo};
+use lifeboat_client::internal::{ConsumerInfo, StreamInfo};
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{LostPosition, Sighting, is_recreated};
 

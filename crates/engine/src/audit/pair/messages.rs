@@ -10,7 +10,7 @@ use crate::audit::omission::{Omission, Remedy};
 use crate::audit::reader::Reader;
 use crate::audit::remainder::Remainder;
 use crate::continuity::{Inquiry, Verdict};
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{
     Deliveries, Doubt, EarlierLimits, Ledger, Parting, Probe, Relation, Sighting, count_new_gaps,

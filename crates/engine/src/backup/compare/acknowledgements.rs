@@ -4,8 +4,8 @@
 
 use std::collections::HashMap;
 
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::{Consumer, Message};
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::{RetentionPolicy, SubjectTree, filter_patterns};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

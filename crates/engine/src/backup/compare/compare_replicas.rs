@@ -17,8 +17,8 @@ use crate::backup::blocking::{ChunkReader, join};
 use crate::backup::catch_up::CatchUp;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{SnapshotOptions, StreamInfo, read_messages};
 use lifeboat_archive::internal::{ReadCallback, VisitStop};
+use lifeboat_client::internal::{SnapshotOptions, StreamInfo, read_messages};
 use lifeboat_model::internal::Sequences;
 
 /// How long the followers may take to become current.

@@ -3,7 +3,7 @@
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::sizes::learn_from_archive;
-use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_client::internal::{Connection, StreamInfo};
 
 impl RestoreJob<'_> {
     /// Returns a connection that reads only as long as the sizes in the backup show that the responses fit.

@@ -10,8 +10,8 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
 use crate::continuity::own_time_ns;
-use crate::jetstream::read_messages;
 use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_client::internal::read_messages;
 use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness, Rules};
 use lifeboat_model::internal::{Sequences, count};
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{Lookup, ReadAhead};
+use lifeboat_client::internal::{Lookup, ReadAhead};
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::Rollup;
 

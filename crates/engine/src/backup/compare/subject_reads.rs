@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
+use lifeboat_client::internal::{Connection, Lookup, ReadAhead, RequestError, StreamInfo};
 use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The most subjects that are read of a replica. They find a defect in 2 % of them with a probability of 99 %.

@@ -8,8 +8,8 @@ use lifeboat_wait::{Probe, until};
 
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::PullConsumer;
 use lifeboat_archive::internal::Consumer;
+use lifeboat_client::internal::PullConsumer;
 use lifeboat_model::internal::{Sequences, filter_subjects};
 
 /// How long restored consumers may take to appear. In clusters, 3 s were measured.

@@ -7,7 +7,7 @@ use super::plan::{ConsumerAction, ConsumerPlan};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
 use crate::continuity::own_time_ns;
-use crate::jetstream::{Connection, RequestError};
+use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_model::internal::{parse_time_ns, time_text};
 
 /// A new consumer is paused until it is moved. The pause ends by itself, in case the user may not end it.

@@ -14,9 +14,9 @@ use crate::backup::restore::restore_stream::restore_as_planned;
 use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::RestoreSummary;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::Consumer;
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::Allowances;
 
 #[derive(Debug, Clone)]

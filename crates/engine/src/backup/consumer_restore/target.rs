@@ -6,10 +6,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
 use crate::continuity::ask_about_history;
-use crate::jetstream::{
+use lifeboat_archive::internal::Consumer;
+use lifeboat_client::internal::{
     Connection, ConsumerInfo, RESETS_CONSUMERS_SINCE, RequestError, StreamInfo,
 };
-use lifeboat_archive::internal::Consumer;
 use lifeboat_model::internal::continuity::Relation;
 use lifeboat_model::internal::{Sequences, filter_patterns};
 

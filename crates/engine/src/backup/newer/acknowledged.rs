@@ -5,8 +5,8 @@
 //! has both as pending, so the restored consumer would repeat them.
 
 use super::report::MergeReport;
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::{Consumer, ConsumerState};
+use lifeboat_client::internal::ConsumerInfo;
 
 /// Adds the repeats that it can't prevent to the `report`.
 pub(super) fn correct_states(

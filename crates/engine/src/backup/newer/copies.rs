@@ -11,8 +11,8 @@ use super::alignment::Alignment;
 use crate::backup::family::Family;
 use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::Result;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::StreamConfig;
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::restore_plan::RestorePlan;
-use crate::jetstream::quote;
+use lifeboat_client::internal::quote;
 use lifeboat_model::internal::finding::topics;
 
 /// Returns the names for the encrypted files of a directory. Restores with the same `--keep-old` take them in this order.

@@ -7,7 +7,7 @@ use lifeboat_model::internal::{Retention, RetentionPolicy, copy_configs, count, 
 
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::first_time_ns;
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 
 /// What a backup has of a stream.
 #[derive(Clone, Copy)]

@@ -10,7 +10,7 @@ use super::target_account::TargetAccount;
 use crate::backup::options::IfExists;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{is_for_merge, placeholder_of};
-use crate::jetstream::absolute;
+use lifeboat_client::internal::absolute;
 use lifeboat_model::internal::finding::topics;
 
 impl RestorePlan {

@@ -10,11 +10,11 @@ use super::backup_span::BackupSpan;
 use super::surviving_upstreams::MAX_CONCURRENT;
 use super::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
 use crate::links::{
     CHECK_TIMEOUT, Doubt, Flow, Lead, Link, RunningCopy, SearchBudget, Stall, StayingUpstream,
     Upstream, Verdict, describe_lagging_consumer, describe_surplus, recreation_warning,
 };
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
 

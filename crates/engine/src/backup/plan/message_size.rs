@@ -8,7 +8,7 @@ use super::restore_plan::RestorePlan;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// Adds an obstacle if the server would reject a message, and a note if it would only store it. Servers check sizes
 /// in message archives, but not in block archives.

@@ -6,7 +6,7 @@ use std::fmt;
 use serde_json::Value;
 
 use crate::backup::error::BackupError;
-use crate::jetstream::{ACCOUNT_CONNECTIONS, Connection, RequestError, SERVER_PING};
+use lifeboat_client::internal::{ACCOUNT_CONNECTIONS, Connection, RequestError, SERVER_PING};
 use lifeboat_model::internal::SubjectPattern;
 
 /// The calls of any restore. They name no stream, because restores also create streams with random names.

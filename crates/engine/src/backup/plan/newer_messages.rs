@@ -9,7 +9,7 @@ use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::first_of;
 use crate::continuity::first_time_ns;
-use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::config::Change;
 use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{Sequences, count, stream_differences};

@@ -11,7 +11,7 @@ use super::waivers::Waivers;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
 use crate::backup::subject_guard::placeholder_of;
-use crate::jetstream::{Connection, chunk_subjects, draw_subject};
+use lifeboat_client::internal::{Connection, chunk_subjects, draw_subject};
 use lifeboat_model::internal::count;
 use lifeboat_model::internal::finding::topics;
 

@@ -7,7 +7,7 @@ use lifeboat_wait::pause_for;
 use serde_json::{Map, Value, json};
 use tracing::debug;
 
-use crate::jetstream::{Connection, RequestError, StreamInfo, StreamListing};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo, StreamListing};
 pub use lifeboat_model::internal::PLACEMENT_PROBE_PREFIX;
 use lifeboat_model::internal::config::{Storage, StreamConfig};
 

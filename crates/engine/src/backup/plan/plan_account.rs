@@ -18,10 +18,10 @@ use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{AccountFiles, AccountStreams, BackupFiles};
 use lifeboat_archive::internal::{DefectKind, Severity};
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{NameFilter, group_upstreams_first};
 

@@ -9,11 +9,11 @@ use crate::backup::blocking::run_blocking;
 use crate::backup::error::Result;
 use crate::backup::overrides::Overrides;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::{RESETS_CONSUMERS_SINCE, SERVER_PING};
 use lifeboat_archive::internal::offline::{
     ResumedConsumer, Resumption, SourceResumption, is_mirror,
 };
 use lifeboat_archive::internal::{ArchiveFormat, Compression, Consumer, ConsumerState};
+use lifeboat_client::internal::{RESETS_CONSUMERS_SINCE, SERVER_PING};
 use lifeboat_model::internal::finding::topics;
 
 /// The first version that writes and restores message archives, and restores memory streams.

@@ -22,10 +22,10 @@ use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::{StoredAmount, eviction_obstacles};
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
 use lifeboat_archive::internal::offline::raise_size_limit;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Findings, topics};
 

@@ -11,7 +11,7 @@ use crate::backup::options::IfExists;
 use crate::backup::restore_marker::{MarkerOwner, find_owner, has_marker};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{placeholder_of, saved_directories, withdrawn_subjects};
-use crate::jetstream::{RequestError, StreamInfo, UNSTARTED_STREAM};
+use lifeboat_client::internal::{RequestError, StreamInfo, UNSTARTED_STREAM};
 use lifeboat_model::internal::finding::topics;
 
 /// The metadata key for the API level that the settings of a stream require (ADR-44).

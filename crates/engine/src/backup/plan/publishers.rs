@@ -11,8 +11,8 @@ use super::target_account::TargetAccount;
 use crate::backup::blocking::run_blocking;
 use crate::backup::options::{IfExists, RestoreOptions};
 use crate::backup::restore_marker::has_marker;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::SubjectPattern;
 use lifeboat_model::internal::config::StreamConfig;
 

@@ -4,8 +4,8 @@
 
 use super::existing_content::{ExistingContent, SavedContent};
 use crate::continuity::{sight_stream, workers_of};
-use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::internal::offline::BackupFiles;
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::continuity::{
     Counts, End, Parting, Relation, Sighting, is_recreated, relate,
 };

@@ -7,7 +7,7 @@ use crate::backup::error::Result;
 use crate::backup::family::Family;
 use crate::backup::preservation::{Removal, Replacement, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::{Finding, topics};
 
 /// The inputs and the result of a merge.

@@ -18,9 +18,11 @@ use crate::backup::overrides::Overrides;
 use crate::backup::subject_guard::restore_subjects;
 
 use crate::backup::undo::first_of;
-use crate::jetstream::{Connection, ConsumerInfo, RequestError, RestoreTuning, StreamInfo};
 use lifeboat_archive::internal::offline::raise_size_limit;
 use lifeboat_archive::internal::{Consumer, ConsumerState};
+use lifeboat_client::internal::{
+    Connection, ConsumerInfo, RequestError, RestoreTuning, StreamInfo,
+};
 use lifeboat_model::internal::finding::topics;
 
 /// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many

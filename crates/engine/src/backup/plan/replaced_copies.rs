@@ -13,7 +13,7 @@ use super::restore_plan::{Action, RestorePlan};
 use super::upstream_state::{Upstream, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::{
+use lifeboat_client::internal::{
     Connection, ConsumerInfo, ConsumerList, StreamInfo, is_unused_holder, reader_of,
 };
 use lifeboat_model::internal::finding::topics;

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::deliver_subjects::unused_subject;
 use super::restore_plan::RestorePlan;
-use crate::jetstream::serves_source;
 use crate::links::{Reader, describe_lagging_consumer};
+use lifeboat_client::internal::serves_source;
 use lifeboat_model::internal::finding::topics;
 
 impl RestorePlan {

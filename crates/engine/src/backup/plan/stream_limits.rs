@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::restore_plan::RestorePlan;
 use super::room::{tier_name, tier_of};
-use crate::jetstream::AccountTotals;
+use lifeboat_client::internal::AccountTotals;
 use lifeboat_model::internal::finding::topics;
 
 /// The API level from which servers limit the consumers of a stream if neither it nor its account does (2.15).

@@ -12,11 +12,11 @@ use super::placement::{Placement, check_placement, delete_probes};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::subject_guard::placeholder_of;
 use crate::copies::UpstreamName;
-use crate::jetstream::{
+use crate::links::RunningCopy;
+use lifeboat_client::internal::{
     ACCOUNT_CONNECTIONS, AccountLoading, AccountTotals, Connection, SERVER_PING, Server,
     StreamInfo, StreamListing,
 };
-use crate::links::RunningCopy;
 use lifeboat_model::internal::{Origin, SubjectTree, upstream_configs};
 
 /// The API level of 2.15, from which on a stream with sources notices that an upstream was created again.

@@ -5,12 +5,12 @@ use super::restore_plan::RestorePlan;
 use super::upstream_history::fit_backups;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, ConsumerList, StreamInfo};
 use crate::links::{
     self, Comparison, Doubt, Link, Position, RECREATE_MIRROR, Reader, SearchBudget, Stall,
     StayingUpstream, Verdict, describe_copy_doubt, describe_lagging_consumer, recreation_warning,
     restart_source,
 };
+use lifeboat_client::internal::{Connection, ConsumerList, StreamInfo};
 use lifeboat_model::internal::continuity::{CopyDoubt, LastCopied};
 
 /// An upstream of a restored stream.

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::pairing::Pairing;
 use super::record::read;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::{Consumer, Result};
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::{Sequences, filter_patterns};
 
 pub(super) struct Progress<'a> {

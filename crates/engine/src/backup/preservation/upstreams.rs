@@ -9,9 +9,9 @@ use super::record::{Origin, Record, payload_digest, read};
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::{SOURCE_HEADER, UpstreamName};
-use crate::jetstream::{Connection, read_messages};
 use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::offline::SourcePositions;
+use lifeboat_client::internal::{Connection, read_messages};
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::StreamConfig;
 

@@ -16,7 +16,7 @@ use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{is_withdrawn, placeholder_of, saved_directories};
 use crate::copies::UpstreamName;
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 
 /// A damaged stream, one of its copies, or an upstream of a damaged copy.
 pub(super) struct Member<'a> {

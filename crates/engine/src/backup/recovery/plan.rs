@@ -16,8 +16,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::Staging;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::{Sequences, group_by_upstreams};
 

@@ -23,7 +23,7 @@ use crate::backup::plan::target_account::TargetAccount;
 use crate::backup::preservation::{Removal, Replacement, UpstreamState};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::refusal;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Kind, topics};

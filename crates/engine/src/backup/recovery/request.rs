@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::backup::options::RestoreOptions;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::Allowances;
 
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::RestoreOptions;
 use crate::backup::subject_guard::restore_subjects;
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_client::internal::{Connection, StreamInfo};
 
 /// A restore that a user has asked for.
 #[derive(Clone, Copy)]

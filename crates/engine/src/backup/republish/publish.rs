@@ -24,8 +24,8 @@ use crate::backup::blocking::join;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::Stop;
 use crate::backup::stream_backup::StreamBackup;
-use crate::jetstream::{Pipeline, RequestError};
 use lifeboat_archive::internal::{ArchiveError, VisitStop};
+use lifeboat_client::internal::{Pipeline, RequestError};
 use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{Sequences, count};
 

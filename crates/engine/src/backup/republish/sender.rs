@@ -11,7 +11,7 @@ use super::publication::{Publication, Role};
 use super::situation::Situation;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
-use crate::jetstream::{Acknowledgement, Connection, ExactPublisher, RequestError, Route};
+use lifeboat_client::internal::{Acknowledgement, Connection, ExactPublisher, RequestError, Route};
 use lifeboat_model::internal::effects::is_deletion;
 
 /// JetStream's error numbers for a subject whose last message is not the expected one.

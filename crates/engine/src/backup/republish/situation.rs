@@ -16,8 +16,8 @@ use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::{is_new_stream, model_of};
 use crate::continuity::own_time_ns;
-use crate::jetstream::{Connection, RequestError, StreamInfo};
 use lifeboat_archive::internal::Expiry;
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 use lifeboat_model::internal::effects::{Meaning, StreamModel};
 use lifeboat_model::internal::{SubjectPattern, filter_patterns};
 

@@ -13,8 +13,8 @@ use super::entry::{Entry, Place};
 use super::scope::Scope;
 use crate::backup::blocking::{ChunkReader, join};
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Connection, ReadAhead, RequestError, SnapshotOptions, StreamInfo};
 use lifeboat_archive::internal::{Archive, Message};
+use lifeboat_client::internal::{Connection, ReadAhead, RequestError, SnapshotOptions, StreamInfo};
 use lifeboat_model::internal::effects::Meaning;
 use lifeboat_model::internal::{Sequences, SubjectPattern};
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::scope::Scope;
 use super::stored::Reader;
-use crate::jetstream::{Connection, NameLock, RequestError};
+use lifeboat_client::internal::{Connection, NameLock, RequestError};
 use lifeboat_model::internal::effects::{Meaning, ObjectPart};
 
 /// The length of the IDs that clients give to objects.

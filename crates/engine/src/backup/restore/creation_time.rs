@@ -14,7 +14,7 @@ use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::jetstream::{Connection, RequestError, StreamInfo};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 
 /// How long the end of an upload is held back.
 const MAX_DELAY: Duration = Duration::from_secs(4);

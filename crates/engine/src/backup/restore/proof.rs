@@ -18,8 +18,8 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::placement::Placement;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::subject_guard::{NO_TIER, placeholder_of};
-use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning};
 use lifeboat_archive::internal::{StreamMeta, empty_message_archive, empty_tar};
+use lifeboat_client::internal::{RequestError, RestoreTransfer, RestoreTuning};
 use lifeboat_model::internal::config::StreamConfig;
 
 /// How long the upload of the empty stream may take, and so may its deletion.

@@ -24,11 +24,11 @@ use crate::backup::save::backup_stream::back_up_replaced;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::{SavedStreams, SubjectGuard, withdrawn_subjects};
 use crate::copies::UpstreamName;
-use crate::jetstream::{absolute, option_words};
 use lifeboat_archive::internal::offline::REPLACED_INFIX;
 use lifeboat_archive::internal::offline::{
     AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
 };
+use lifeboat_client::internal::{absolute, option_words};
 
 /// Number of attempts to restore the backup if another client keeps creating the stream.
 const MAX_ATTEMPTS: u32 = 5;

@@ -23,7 +23,7 @@ use crate::backup::reservations::Reservations;
 use crate::backup::restore_job::Stop;
 use crate::backup::slots::Slots;
 use crate::backup::summary::RestoreSummary;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The result of an account restore.

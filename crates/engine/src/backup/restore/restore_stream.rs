@@ -23,7 +23,7 @@ use crate::backup::restore_marker::{MarkerOwner, find_owner};
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::finding::topics;
 
 /// Restores the stream of a backup.

@@ -13,8 +13,8 @@ use crate::backup::plan::restore_plan::Action;
 use crate::backup::restore_job::RestoreJob;
 use crate::backup::undo::content::Content;
 use crate::copies::{SourcePosition, UpstreamName};
-use crate::jetstream::Connection;
 use crate::links::describe_reset;
+use lifeboat_client::internal::Connection;
 
 /// How long an upstream can take to notice that a deleted copy has left its consumer.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);

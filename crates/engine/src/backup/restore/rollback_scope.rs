@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::backup::error::BackupError;
 use crate::backup::plan::placement::lacks_servers;
-use crate::jetstream::RequestError;
+use lifeboat_client::internal::RequestError;
 
 /// A cluster may keep a partial stream if it rejects the request later than this (`canDelete` in
 /// `processStreamAssignmentResults`, `jetstream_cluster.go`).

@@ -14,7 +14,7 @@ use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::reservations::Reservations;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::RestoreSummary;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// The restores of several streams on the same servers.
 #[derive(Debug, Default)]

@@ -20,8 +20,8 @@ use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::plan::upload_form::{SizeLimit, lift_size_limit};
 use crate::backup::restore_marker::{self, RestoreMarker, has_marker, remove_marker};
 use crate::backup::subject_guard::{SubjectGuard, restore_subjects, withdraw_subjects};
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::SourcePositions;
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::config::sources_mut;
 
 const ACTIVATE_TIMEOUT: Duration = Duration::from_secs(30);

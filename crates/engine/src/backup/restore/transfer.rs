@@ -13,7 +13,7 @@ use super::pace::Pace;
 use super::upload_source::{ChunkLimit, UploadSource};
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_job::RestoreJob;
-use crate::jetstream::{RequestError, RestoreTransfer, StreamInfo};
+use lifeboat_client::internal::{RequestError, RestoreTransfer, StreamInfo};
 
 /// JetStream's error numbers for a name in use: 10130 when a restore starts, 10058 when it ends and another client
 /// has created the stream in the meantime.

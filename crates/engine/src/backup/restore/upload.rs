@@ -29,7 +29,7 @@ use crate::backup::restore_job::RestoreJob;
 use crate::backup::restore_marker::RestoreMarker;
 use crate::backup::slots::SMALL_STREAM_BYTES;
 use crate::backup::subject_guard::SubjectGuard;
-use crate::jetstream::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo};
+use lifeboat_client::internal::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo};
 
 /// Number of requests, if there is no response or the server creates an empty stream instead.
 const MAX_ATTEMPTS: u32 = 5;

@@ -16,11 +16,11 @@ use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::compat::remarks::{
     COUNTS_DIFFER, MAY_BE_CUT_OFF, NOT_LISTED, is_about_listing,
 };
 use lifeboat_archive::internal::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Identity;
 
 /// Backs up an account to a directory.

@@ -26,10 +26,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{Unreplaced, sight_stream};
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{
     AccountRecord, BackupFiles, StreamRecord, replace_messages, sha256,
 };
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::accident::Damage;
 

@@ -26,9 +26,9 @@ use crate::backup::restore_marker::{UNFINISHED, has_marker};
 use crate::backup::sizes::learn_from_archive;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_archive::internal::offline::{Manifest, Staging};
 use lifeboat_archive::internal::{Archive, ArchiveError};
+use lifeboat_client::internal::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_model::internal::count;
 
 /// Backs up a stream to a new directory.

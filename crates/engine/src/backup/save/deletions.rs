@@ -11,8 +11,8 @@ use lifeboat_wait::pause_for;
 
 use super::backup_changes::Changes;
 use super::changes::baseline::Baseline;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_client::internal::Connection;
 
 /// How long a meta leader without a quorum can respond as the leader.
 const DEPOSED_WITHIN: Duration = Duration::from_secs(30);

@@ -14,11 +14,11 @@ use super::receive::ReceivedArchive;
 use crate::backup::Progress;
 use crate::backup::blocking::{join, run_blocking};
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Connection, read_messages};
 use lifeboat_archive::internal::offline::{BackupMethod, DigestWriter, SaveReason, Staging};
 use lifeboat_archive::internal::{
     Archive, ArchiveError, Consumer, Level, MessageArchiveWriter, StreamState,
 };
+use lifeboat_client::internal::{Connection, read_messages};
 use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// Number of messages that are read in advance.

@@ -11,9 +11,9 @@ use tokio::time::timeout;
 use super::receive::ReceivedArchive;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::restore_marker::{MarkerOwner, find_owner};
-use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_archive::internal::offline::{SaveReason, SavedConsumer};
 use lifeboat_archive::internal::{Consumer, Scan};
+use lifeboat_client::internal::{Connection, ConsumerInfo, ConsumerList, StreamInfo};
 use lifeboat_model::internal::{Origin, Sequences, did_you_mean, parse_time_ns};
 
 /// The number of lost messages after which the search for more may stop.

@@ -14,9 +14,9 @@ use tokio::sync::mpsc::{self, Receiver};
 use crate::backup::Progress;
 use crate::backup::blocking::{ChunkReader, join, run_blocking};
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Snapshot, StreamState};
 use lifeboat_archive::internal::offline::{BackupMethod, DigestWriter, Staging, SyncingFile};
 use lifeboat_archive::internal::{Archive, ReadCallback, Scan};
+use lifeboat_client::internal::{Snapshot, StreamState};
 use lifeboat_files::is_scratch;
 
 /// Maximum number of bytes that wait for the disk or the decoder. It is more than the default window of any

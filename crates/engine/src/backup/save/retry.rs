@@ -7,7 +7,7 @@ use tracing::debug;
 use crate::backup::Progress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::BackupOptions;
-use crate::jetstream::Connection;
+use lifeboat_client::internal::Connection;
 
 /// The pause before the first retry. It doubles each time. The default number of retries lasts longer than an
 /// election, which takes up to nine seconds.

@@ -12,12 +12,12 @@ use super::repair::Repair;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{StreamState, is_lasting};
 use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
 use lifeboat_archive::internal::offline::{
     BackupFiles, Manifest, SavedConsumer, Staging, assess_scan, describe_repeated_deliveries,
 };
 use lifeboat_archive::internal::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
+use lifeboat_client::internal::{StreamState, is_lasting};
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
 /// the manifest that describe these files are set here.

@@ -11,8 +11,8 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::backup::error::{BackupError, Result};
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::internal::offline::SourcePositions;
+use lifeboat_client::internal::{Connection, StreamInfo};
 
 /// The time in which a stream stores a message that it has received.
 const STORE_TIME: Duration = Duration::from_millis(100);
@@ -116,7 +116,10 @@ async fn fetch_upstream(connection: &Connection, source: &Value) -> Option<Repor
 struct Report(Value);
 
 impl Report {
-    async fn fetch(connection: &Connection, stream: &str) -> crate::jetstream::Result<Self> {
+    async fn fetch(
+        connection: &Connection,
+        stream: &str,
+    ) -> lifeboat_client::internal::Result<Self> {
         connection.ask_leader(stream, &json!({}), 0).await.map(Self)
     }
 

@@ -19,8 +19,8 @@ use crate::backup::save::backup_stream::take_snapshot;
 use crate::backup::slots::Slots;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
-use crate::jetstream::{Connection, ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_archive::internal::offline::{BackupFiles, Staging};
+use lifeboat_client::internal::{Connection, ConsumerInfo, RequestError, StreamInfo};
 use lifeboat_model::internal::Sequences;
 
 /// How long a restored copy gets to catch up with its upstreams.

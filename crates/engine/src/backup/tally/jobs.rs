@@ -13,8 +13,8 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::after;
 use crate::backup::undo::filters::Matches;
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::Consumer;
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 pub(super) struct Work<'a> {

@@ -8,8 +8,8 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::backup::undo::filters::Matches;
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::{Consumer, ConsumerState};
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::Sequences;
 
 /// Returns the consumers of a snapshot, with counts that fit its messages. `later` are the reports after the snapshot.

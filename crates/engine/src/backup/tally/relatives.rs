@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 use serde_json::{Map, Value};
 
 use super::result::SourceKind;
-use crate::jetstream::StreamInfo;
 use lifeboat_archive::internal::offline::MessageFilter;
+use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::effects::StreamModel;
 use lifeboat_model::internal::parse_time_ns;

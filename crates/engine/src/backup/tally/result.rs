@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use crate::jetstream::option_words;
+use lifeboat_client::internal::option_words;
 
 /// The result for one stream.
 #[derive(Debug, Clone)]

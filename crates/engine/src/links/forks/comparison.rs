@@ -6,8 +6,8 @@ use super::duty::{Duty, Excuse};
 use super::search::{Depth, Sample, Search};
 use crate::continuity::{own_time_ns, rules_of};
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
-use crate::jetstream::{Connection, RequestError, StreamInfo, StreamState};
 use crate::links::judge::{Comparison, Fork};
+use lifeboat_client::internal::{Connection, RequestError, StreamInfo, StreamState};
 use lifeboat_model::internal::continuity::{CopyDoubt, Fit, LastCopied};
 use lifeboat_model::internal::{Identity, Life, StoredMessage, parse_time_ns};
 

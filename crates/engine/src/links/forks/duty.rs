@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::copies::{STARTS, UpstreamName, filters_of};
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::continuity::Rules;
 use lifeboat_model::internal::{
     Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,

@@ -15,11 +15,11 @@ use super::format::Recording;
 use super::{
     DELETED_STREAM, LOST_SERVER, REMOVED_REPLICA, Scene, cases_of, directory_of, options_in,
 };
-use crate::jetstream::{ConnectSettings, Connection, Login, OutgoingMessage};
 use crate::survey::SystemConnection;
 use crate::system::{Logins, SystemOptions, back_up_system};
 use crate::triage::run::conclude;
 use crate::triage::situation::Situation;
+use lifeboat_client::internal::{ConnectSettings, Connection, Login, OutgoingMessage};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 

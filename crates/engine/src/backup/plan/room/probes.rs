@@ -9,7 +9,7 @@ use crate::backup::plan::placement::{
     NO_SUITABLE_PEERS, NOT_CLUSTERED, Placement, create_and_delete, retry_while_offline,
 };
 use crate::backup::plan::target_account::TargetAccount;
-use crate::jetstream::{RequestError, RestoreTuning};
+use lifeboat_client::internal::{RequestError, RestoreTuning};
 
 /// JetStream's error number for an invalid stream configuration.
 const INVALID_CONFIG: u32 = 10052;

@@ -11,8 +11,8 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use super::run::AccountRun;
 use super::stream_saver::SharedSlots;
 use crate::copies::{StreamKey, UpstreamName};
-use crate::jetstream::StreamInfo;
 use lifeboat_archive::internal::offline::Manifest;
+use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::group_by_upstreams;
 
 /// The number of accounts that send requests at the same time.

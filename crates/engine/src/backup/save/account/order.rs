@@ -14,9 +14,9 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
 use crate::backup::save::repair::is_queue;
 use crate::copies::UpstreamName;
-use crate::jetstream::{Connection, ConsumerInfo, Load, StreamInfo};
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::offline::AccountCounts;
+use lifeboat_client::internal::{Connection, ConsumerInfo, Load, StreamInfo};
 use lifeboat_model::internal::NameFilter;
 
 /// The streams of the account, and which of them to back up.

@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use super::order::StreamSelection;
 use super::run::AccountRun;
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::offline::{AccountRecord, StreamRecord};
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_files::{PRIVATE_MODE, write_atomically};
 
 const FILE: &str = lifeboat_archive::internal::START_FILE;

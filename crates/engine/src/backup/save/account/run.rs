@@ -16,8 +16,8 @@ use crate::backup::save::repair::{Additions, Repair, Tail};
 use crate::backup::save::seal::SealedBackup;
 use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
+use lifeboat_client::internal::Connection;
 
 /// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
 const PARALLEL_CHANGES: usize = 32;

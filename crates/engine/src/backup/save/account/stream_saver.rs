@@ -15,8 +15,8 @@ use crate::backup::save::changes::increments::{Attempt, Increments};
 use crate::backup::save::commit::PendingBackup;
 use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::{Connection, StreamInfo};
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
+use lifeboat_client::internal::{Connection, StreamInfo};
 
 /// The number of streams that wait for the disk while the next ones are read. File systems combine their syncs. Each keeps
 /// its files open.

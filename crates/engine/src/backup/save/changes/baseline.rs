@@ -9,8 +9,8 @@ use time::OffsetDateTime;
 use super::holdings::Holdings;
 use crate::backup::save::preflight::SourceState;
 use crate::continuity::last_values::LastValues;
-use crate::jetstream::{KnownSequences, StreamState};
 use lifeboat_archive::internal::offline::sha256;
+use lifeboat_client::internal::{KnownSequences, StreamState};
 use lifeboat_model::internal::continuity::StreamKind;
 use lifeboat_model::internal::{
     Retention, Sequences, is_short_lived, parse_time_ns, sequences_as_text,

@@ -1,7 +1,7 @@
 //! Chooses between a snapshot and reading the new messages, by what they cost the server.
 
 use crate::backup::save::repair::is_queue;
-use crate::jetstream::StreamInfo;
+use lifeboat_client::internal::StreamInfo;
 
 /// Up to this many new messages and bytes, no snapshot is cheaper for the server.
 pub(super) const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);

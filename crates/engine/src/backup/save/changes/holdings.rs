@@ -8,9 +8,9 @@ use serde_json::{Map, Value};
 use super::worker::{ConsumerSummary, Worker};
 use crate::continuity::{concealed, digest_of_limits};
 use crate::copies::topology_of;
-use crate::jetstream::is_lasting;
 use lifeboat_archive::internal::Scan;
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
+use lifeboat_client::internal::is_lasting;
 use lifeboat_model::internal::{
     Retention, SequencePair, Sequences, continuity, parse_time_ns, sequences_as_text,
 };

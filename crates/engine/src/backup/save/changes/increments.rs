@@ -38,8 +38,10 @@ use crate::backup::save::retry::RetryState;
 use crate::backup::save::source_positions::fetch_source_positions;
 use crate::backup::summary::BackupSummary;
 use crate::continuity::{sight_stream, workers_of};
-use crate::jetstream::{Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo};
 use lifeboat_archive::internal::offline::{Manifest, Staging};
+use lifeboat_client::internal::{
+    Connection, ConsumerInfo, ConsumerList, ITEMS_PER_PAGE, StreamInfo,
+};
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::Sighting;

@@ -1,7 +1,7 @@
 //! What a new point records of the messages that its stream has removed.
 
 use crate::continuity::Inquiry;
-use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{Certainty, Doubt, Ledger, Probe, Sighting};
 

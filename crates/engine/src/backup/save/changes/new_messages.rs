@@ -11,8 +11,8 @@ use crate::backup::save::preflight::SourceState;
 use crate::backup::save::repair::{Additions, Remarks, read_increment, write_increment};
 use crate::backup::sizes::learn_from_reads;
 use crate::backup::summary::BackupSummary;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{SourcePositions, Staging};
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 
 /// A stream before its messages are read.

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::holdings::Holdings;
 use crate::continuity::{counts_of, is_same_consumer, sight_consumer};
-use crate::jetstream::{ConsumerInfo, CreationTimes, StreamInfo, is_lasting};
+use lifeboat_client::internal::{ConsumerInfo, CreationTimes, StreamInfo, is_lasting};
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{LostPosition, SavedPosition, find_lost_position};
 use lifeboat_model::internal::{SequencePair, parse_time_ns};

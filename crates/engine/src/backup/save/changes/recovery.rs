@@ -3,7 +3,7 @@
 use super::baseline::Baseline;
 use super::positions::ConsumerSite;
 use crate::continuity::{ask_about_history, is_same_consumer, sight_stream};
-use crate::jetstream::{Connection, ConsumerInfo};
+use lifeboat_client::internal::{Connection, ConsumerInfo};
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{LostPosition, Relation, is_recreated};
 

@@ -5,9 +5,9 @@ use super::positions::ConsumerSite;
 use super::value_collector::ValueCollector;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::SourceState;
-use crate::jetstream::Connection;
 use lifeboat_archive::internal::offline::{BackupFiles, is_mirror};
 use lifeboat_archive::internal::{Expiry, Level};
+use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::accident::Damage;
 use lifeboat_model::internal::continuity::{

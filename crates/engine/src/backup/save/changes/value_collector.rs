@@ -9,8 +9,8 @@ use crate::continuity::Unreplaced;
 use crate::continuity::last_values::{
     LastValues, Run, chunks_of, ends_history, is_marker, store_of, subject_digest,
 };
-use crate::jetstream::SUBJECTS_PER_PAGE;
 use lifeboat_archive::internal::{Expiry, Message};
+use lifeboat_client::internal::SUBJECTS_PER_PAGE;
 use lifeboat_model::internal::continuity::Rules;
 use lifeboat_model::internal::effects::Rollup;
 use lifeboat_model::internal::{Retention, Sequences};

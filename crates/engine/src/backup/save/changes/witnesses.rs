@@ -5,7 +5,7 @@ use super::losses::explain_removals;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::save::preflight::SourceState;
 use crate::continuity::sight_stream;
-use crate::jetstream::{Connection, StreamInfo};
+use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::continuity::{Mark, is_recreated};
 use lifeboat_model::internal::{Sequences, parse_time_ns};
 

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::jetstream::ConsumerInfo;
 use lifeboat_archive::internal::Consumer;
+use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::{SequencePair, filter_subjects, parse_time_ns};
 
 /// A consumer, from a server or an archive.

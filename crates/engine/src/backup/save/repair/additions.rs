@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
 use lifeboat_archive::internal::{ArchiveError, Message, Supplement};
+use lifeboat_client::internal::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
 use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The number of missing parts that are named.

@@ -8,7 +8,7 @@
 use semver::Version;
 use serde_json::{Map, Value};
 
-use crate::jetstream::{StreamInfo, StreamState};
+use lifeboat_client::internal::{StreamInfo, StreamState};
 use lifeboat_model::internal::{Retention, RetentionPolicy};
 
 /// Older servers can keep messages that are acknowledged during a snapshot.

@@ -9,9 +9,9 @@ use super::{Additions, Remarks, Repair};
 use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
-use crate::jetstream::{Connection, ConsumerInfo};
 use lifeboat_archive::internal::offline::SaveReason;
 use lifeboat_archive::internal::{ArchiveFormat, Consumer, Scan};
+use lifeboat_client::internal::{Connection, ConsumerInfo};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::{SubjectPattern, filter_subjects};
 

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 
 use futures_util::future::join_all;
 
-use crate::jetstream::{Connection, StreamState};
+use lifeboat_client::internal::{Connection, StreamState};
 
 /// The most queues that are asked at once. Servers queue 10,000 requests.
 const MAX_QUEUES: usize = 500;

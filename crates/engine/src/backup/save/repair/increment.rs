@@ -11,9 +11,9 @@ use super::tail::Tail;
 use crate::backup::error::Result;
 use crate::backup::save::preflight::{SourceState, saved_consumer};
 use crate::backup::save::receive::ReceivedArchive;
-use crate::jetstream::{KnownSequences, SequenceListing, StreamInfo};
 use lifeboat_archive::internal::offline::{BackupMethod, SaveReason};
 use lifeboat_archive::internal::{Archive, ArchiveFormat, MessageArchiveWriter, Scan, StreamState};
+use lifeboat_client::internal::{KnownSequences, SequenceListing, StreamInfo};
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::allows_batches;
 

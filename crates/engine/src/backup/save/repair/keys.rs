@@ -9,8 +9,8 @@ use super::merge::Repair;
 use super::objects::ChunkOwners;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
-use crate::jetstream::Lookup;
 use lifeboat_archive::internal::ArchiveFormat;
+use lifeboat_client::internal::Lookup;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::split_object_subject;
 

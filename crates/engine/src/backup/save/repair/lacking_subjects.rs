@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex};
 use crate::backup::error::Result;
-use crate::jetstream::SUBJECTS_PER_PAGE;
 use lifeboat_archive::internal::{ArchiveFormat, VisitStop};
+use lifeboat_client::internal::SUBJECTS_PER_PAGE;
 
 struct Subjects {
     /// Whether they need more than one page. The server sorts all of them for each page.

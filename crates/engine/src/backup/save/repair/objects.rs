@@ -9,8 +9,8 @@ use base64::engine::general_purpose::URL_SAFE;
 use super::merge::Repair;
 use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk};
 use crate::backup::error::Result;
-use crate::jetstream::Lookup;
 use lifeboat_archive::internal::Message;
+use lifeboat_client::internal::Lookup;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::ObjectMeta;
 

@@ -17,8 +17,8 @@ use super::additions::Additions;
 use super::glance::{Queue, glance};
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
-use crate::jetstream::{ConsumerInfo, KnownSequences, SequenceListing};
 use lifeboat_archive::internal::compat::remarks::JOBS_IN_TRANSIT;
+use lifeboat_client::internal::{ConsumerInfo, KnownSequences, SequenceListing};
 use lifeboat_model::internal::Sequences;
 
 /// The number of lists that queues keep if they are followed together. They share the instant of the middle one.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use semver::Version;
 
 use super::demand::{Demand, Footprint, Occupant, sum};
-use crate::jetstream::{AccountTotals, Usage};
+use lifeboat_client::internal::{AccountTotals, Usage};
 use lifeboat_model::internal::config::Storage;
 
 pub(super) struct Account {

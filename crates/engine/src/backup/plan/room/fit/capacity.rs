@@ -7,7 +7,7 @@ use semver::Version;
 use super::account::Account;
 use super::demand::Occupant;
 use crate::backup::plan::placement::Placement;
-use crate::jetstream::AccountTotals;
+use lifeboat_client::internal::AccountTotals;
 
 pub(crate) const MAX_REPLICAS: u64 = 5;
 /// Less than this is not worth a request to a cluster, or a note if a request fails.
