@@ -9,4 +9,4 @@ repository=${ACTION_REPOSITORY:-${GITHUB_ACTION_REPOSITORY:-$GITHUB_REPOSITORY}}
 export LIFEBOAT_INSTALL_DIR="$RUNNER_TEMP/lifeboat-bin"
 export LIFEBOAT_INSTALL_URL="${LIFEBOAT_INSTALL_URL:-https://github.com/$repository/releases/download/v$version}"
 echo "$LIFEBOAT_INSTALL_DIR" >>"$GITHUB_PATH"
-PATH=$LIFEBOAT_INSTALL_DIR:$PATH sh "$root/install.sh"
+PATH=$LIFEBOAT_INSTALL_DIR:$PATH sh "$root/.github/release/install.sh"

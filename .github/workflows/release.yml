@@ -22,7 +22,7 @@ jobs:
         run: |
           url="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
           mkdir release
-          sed "s|@RELEASE_URL@|$url|" install.sh > release/install.sh
+          sed "s|@RELEASE_URL@|$url|" .github/release/install.sh > release/install.sh
           case $GITHUB_REF_NAME in
           *-*) prerelease=true ;;
           *) prerelease=false ;;

@@ -41,7 +41,7 @@ fn installer_checks_the_digest_and_replaces_an_older_version() {
             }
         }
         let installed = Command::new("sh")
-            .arg(root().join("install.sh"))
+            .arg(root().join(".github/release/install.sh"))
             .env("HOME", home.path())
             .env("TMPDIR", home.path())
             .env_remove("LIFEBOAT_INSTALL_DIR")
