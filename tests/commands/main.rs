@@ -15,14 +15,14 @@ fn main() -> ExitCode {
     let cases = find_cases(&package);
     assert!(!cases.is_empty(), "{} has no cases", package.display());
     let trials = cases
-        .into_iter()
+        .iter()
         .filter(|case| cfg!(target_os = "linux") || !case.needs_linux)
         .map(trial_of)
         .collect();
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-fn trial_of(case: Case) -> Trial {
+fn trial_of(case: &Case) -> Trial {
     let name = format!("commands::{}::{}", case.module.join("::"), case.name);
     let command = format!("commands.run {} {}", case.module.join("."), case.name);
     let trial = Trial::test(name, move || {

@@ -162,6 +162,10 @@ impl<'a, T: Send + 'a> Pipeline<'a, T> {
         self.window.len() + self.waiting.len()
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     /// Returns what the window has left. A request that exceeds the whole window runs alone.
     pub fn room(&self) -> Room {
         Room {

@@ -107,7 +107,7 @@ impl Connection {
         }
     }
 
-    /// Passes the subjects of all [pages](SubjectPages) to `on_subject`.
+    /// Passes the subjects of all pages to `on_subject`.
     pub async fn list_subjects(
         &self,
         stream: &str,

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::prelude::*;
-use lifeboat_model::internal::NameFilter;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupOptions, BackupSummary, back_up_account,
 };
+use lifeboat_model::internal::NameFilter;
 
 /// Number of streams that are transferred in parallel.
 pub(super) const JOBS: usize = 4;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::prelude::*;
 use crate::environment::{Transfer, TransferResult};
-use lifeboat_engine::internal::backup::{BackupOptions, back_up_stream};
 use lifeboat_client::internal::SnapshotOptions;
+use lifeboat_engine::internal::backup::{BackupOptions, back_up_stream};
 
 /// The chunk size of slow transfers. Together with latency it decides how long they take.
 pub(super) const SLOW_CHUNK: usize = 16 << 10;

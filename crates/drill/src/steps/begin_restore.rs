@@ -5,8 +5,8 @@ use super::prelude::*;
 use super::restore::{changed_fields, check_changes, write_changes};
 use crate::environment::{NamedBackup, Transfer, TransferResult, restore_options};
 use crate::spec::{Config, ExistingStream, fields_of};
-use lifeboat_engine::internal::backup::restore_stream;
 use lifeboat_client::internal::RestoreTuning;
+use lifeboat_engine::internal::backup::restore_stream;
 
 /// Start a restore that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

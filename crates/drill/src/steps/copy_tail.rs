@@ -10,8 +10,8 @@ use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
 use crate::environment::{connect, set_field, upstream_in_first_cluster};
-use lifeboat_model::internal::{StoredMessage, count};
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_model::internal::{StoredMessage, count};
 
 const CONCURRENT_READS: usize = 64;
 /// Until the servers of a returned region have caught up with the meta group, its stream still has the subjects.

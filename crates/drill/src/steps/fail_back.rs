@@ -9,8 +9,8 @@ use super::prelude::*;
 use super::promote::set_role;
 use super::release_subjects::unused_subject;
 use crate::environment::set_field;
-use lifeboat_engine::internal::backup::delete_stream;
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_engine::internal::backup::delete_stream;
 
 /// A publish that began before the subjects were taken away is stored within that time.
 const STORED_WITHIN: Duration = Duration::from_secs(1);

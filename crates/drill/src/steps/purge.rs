@@ -6,8 +6,8 @@ use super::prelude::*;
 use crate::environment::provoke_refusal;
 use crate::history::{AppRemoval, ClientEvent};
 use crate::model::StreamSource;
-use lifeboat_model::internal::SubjectPattern;
 use lifeboat_client::internal::{Connection, RequestError, read_messages};
+use lifeboat_model::internal::SubjectPattern;
 
 const MAX_KEPT: u64 = 10_000_000;
 

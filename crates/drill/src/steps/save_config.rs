@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::prelude::*;
-use lifeboat_model::internal::finding::Kind;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{Consumer, Level, Scan};
 use lifeboat_engine::internal::config_files::{SaveOptions, save};
+use lifeboat_model::internal::finding::Kind;
 
 /// Save the configurations of all streams and consumers as files
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -159,7 +159,7 @@ impl<'a> Run<'a> {
         };
         let mut room = self.pipeline.room();
         if first.role == Role::Addition {
-            if self.pipeline.len() > 0 {
+            if !self.pipeline.is_empty() {
                 return;
             }
             match self.sender.safe_bytes().await {
