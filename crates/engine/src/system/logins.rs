@@ -5,16 +5,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt as _, StreamExt as _};
+use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::survey::SystemConnection;
 use lifeboat_archive::internal::offline::LoginSource;
-use lifeboat_client::internal::{
-    ConnectSettings, Connection, Jwt, KeyFile, Login, RequestError, absolute,
-};
+use lifeboat_client::internal::{Jwt, absolute};
+use lifeboat_client::{ConnectSettings, Connection, KeyFile, Login, RequestError};
 
 /// `nsc` keeps a file at `keys/creds/OPERATOR/ACCOUNT/USER.creds`.
 const MAX_DEPTH: usize = 5;
