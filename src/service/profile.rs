@@ -24,6 +24,8 @@ pub(crate) struct Profile {
     pub(super) forwards: bool,
     /// Whether the command that drives it stores the orders, as a task library does.
     pub(super) driver_publishes: bool,
+    /// Whether it has closed a connection, and opened another one later.
+    pub(super) connects_on_demand: bool,
     dependencies: BTreeMap<String, DependencyUse>,
     /// The longest one.
     pub(super) ack_wait: Duration,
@@ -46,6 +48,7 @@ impl Profile {
                 .map(|stream| &stream.name),
         );
         let mut acks_us = Vec::new();
+        let mut has_disconnected = false;
         for timed in history {
             if let Event::Account {
                 fact: AccountFact::Service(ServiceFact::DependencyUsed { dependency, extent }),
@@ -61,6 +64,10 @@ impl Profile {
                     profile.has_worker = true;
                 }
                 AppEvent::Acked(ack) if ack.is_final => acks_us.push(timed.at_us),
+                AppEvent::Disconnected if app == Service::APP => has_disconnected = true,
+                AppEvent::Connected { .. } if app == Service::APP => {
+                    profile.connects_on_demand |= has_disconnected;
+                }
                 AppEvent::Sent(_) => profile.publishes = true,
                 AppEvent::Published(publish) => {
                     if let PublishOutcome::Acknowledged(_) = &publish.outcome {

@@ -19,6 +19,9 @@ const BACKLOG_ORDERS: std::ops::RangeInclusive<u64> = 20..=400;
 /// Without its dependencies slowed, a service gets about this much work as a backlog.
 const BACKLOG_TIME: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(5)..=Duration::from_secs(45);
+/// A slowed worker does up to 35 orders before the second instance starts, and more until that has connected.
+/// Only that instance can get the expired messages of a batch, so the backlog has to last longer.
+const ORDERS_OF_SLOW_WORK: u64 = 150;
 const SHORT_OUTAGE: Duration = Duration::from_secs(3);
 /// The faults of servers and connections hit in the middle of such orders.
 const SHORT_PAUSE: Duration = Duration::from_millis(10);
@@ -138,6 +141,14 @@ impl Steps<'_> {
                 }
             }
             ServiceDrill::Backlog => self.during(fault, self.backlog_orders(), Pace::Burst),
+            ServiceDrill::Disconnect => {
+                self.during(fault, ORDERS_OF_FAULT, Pace::Steady);
+                // A worker that was busy has lost no pull request, so it is disconnected again while it waits.
+                if self.profile.has_worker && !self.profile.connects_on_demand {
+                    self.wait();
+                    self.list.push(json!({ "disconnect_clients": {} }));
+                }
+            }
             ServiceDrill::ShortOutage => self.refuse_connections(SHORT_OUTAGE),
             ServiceDrill::Outage => self.refuse_connections(self.service.outage),
             ServiceDrill::MalformedMessage => self.during(fault, ORDERS_OF_FAULT, Pace::Steady),
@@ -230,14 +241,20 @@ impl Steps<'_> {
     }
 
     fn backlog_orders(&self) -> u64 {
-        let mut time = *BACKLOG_TIME.start();
-        if self.service.dependencies.is_empty() {
-            time = (self.profile.ack_wait * 3 / 2).clamp(time, *BACKLOG_TIME.end());
-        }
+        let (shortest, longest) = BACKLOG_TIME.into_inner();
+        let orders = if self.service.dependencies.is_empty() {
+            self.orders_within((self.profile.ack_wait * 3 / 2).clamp(shortest, longest))
+        } else {
+            let least = ORDERS_OF_SLOW_WORK.min(self.orders_within(longest));
+            self.orders_within(shortest).max(least)
+        };
+        orders.clamp(*BACKLOG_ORDERS.start(), *BACKLOG_ORDERS.end())
+    }
+
+    /// How many orders the service does in that time without a fault.
+    fn orders_within(&self, time: Duration) -> u64 {
         let orders = time.as_millis() / self.profile.time_of_message.as_millis().max(1);
-        u64::try_from(orders)
-            .unwrap_or(u64::MAX)
-            .clamp(*BACKLOG_ORDERS.start(), *BACKLOG_ORDERS.end())
+        u64::try_from(orders).unwrap_or(u64::MAX)
     }
 }
 

@@ -52,6 +52,7 @@ impl Action for DisconnectClients {
         let outage = self.outage.as_deref().copied().unwrap_or_default();
         match self.aim() {
             Some(aim) => faults.add(aim, Effect::Disconnect(outage)),
+            None if context.has_service_failed() => {}
             None if context.apps.open_connections() == 0 => {
                 return Err(not_run("no recorded client is connected"));
             }

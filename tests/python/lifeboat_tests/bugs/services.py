@@ -21,12 +21,17 @@ from lifeboat_tests.bugs.shop import (
     RETRY_DELAY,
     SERVICES,
     Shop,
+    Work,
     bill,
     bill_message,
     finish,
     order_of,
     service,
 )
+
+# In seconds. Such a worker is busy at most moments of a drill, and gets fewer orders.
+SLOW_WORK = 0.25
+SLOW_START = 4
 
 MAX_DELIVER = 4
 
@@ -227,8 +232,12 @@ async def forgets_failed_publish(shop: Shop) -> None:
     await shop.work(shop.invoice if shop.is_fixed else try_invoice)
 
 
-@service
-async def never_renews_pull(shop: Shop) -> None:
+async def bill_slowly(message: Msg) -> None:
+    await asyncio.sleep(SLOW_WORK)
+    await bill_message(message)
+
+
+async def pull_without_renewal(shop: Shop, work: Work) -> None:
     await shop.subscribe()
     inbox = await shop.client.subscribe(shop.client.new_inbox())
     request = json.dumps({"batch": 1, "expires": 10**9 if shop.is_fixed else 0})
@@ -238,7 +247,17 @@ async def never_renews_pull(shop: Shop) -> None:
             await shop.client.publish(subject, request.encode(), inbox.subject)
             message = await inbox.next_msg(1.5 if shop.is_fixed else None)
             if message.data:
-                await finish(message, bill_message)
+                await finish(message, work)
+
+
+@service
+async def never_renews_pull(shop: Shop) -> None:
+    await pull_without_renewal(shop, bill_message)
+
+
+@service
+async def slow_worker_never_renews_pull(shop: Shop) -> None:
+    await pull_without_renewal(shop, bill_slowly)
 
 
 @service
@@ -258,6 +277,14 @@ async def fetches_too_much(shop: Shop) -> None:
     async for batch in shop.batches(10 if shop.is_fixed else 100):
         for message in batch:
             await finish(message, bill_message)
+
+
+@service
+async def slow_worker_fetches_too_much(shop: Shop) -> None:
+    await asyncio.sleep(SLOW_START)
+    async for batch in shop.batches(3 if shop.is_fixed else 100):
+        for message in batch:
+            await finish(message, bill_slowly)
 
 
 @service

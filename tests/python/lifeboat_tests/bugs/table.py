@@ -44,6 +44,8 @@ PUBLISHED = [
 OTHERS = [
     Bug("prefetches-too-much", "backlog", "more messages than it can finish"),
     Bug("fetches-too-much", "backlog", "more messages than it can finish"),
+    Bug("slow-worker-fetches-too-much", "backlog", "more messages than it can finish"),
+    Bug("slow-worker-never-renews-pull", "disconnect", "no pull request since"),
     Bug("checks-before-it-writes", "slow-job", "outlasted the ack_wait", ONCE),
     Bug("fails-whole-batch", "poison-message", "try each message alone"),
     Bug("terminates-after-an-error", "failed-work", "respond with a NAK"),
