@@ -162,6 +162,11 @@ pub(crate) fn mapping_of(source: &Value) -> String {
     mapping.to_owned()
 }
 
+/// Whether a server keeps the position of a mirror or source when its configuration changes from one to the other.
+pub(crate) fn is_same_link(old: &Value, new: &Value) -> bool {
+    UpstreamName::of(old) == UpstreamName::of(new) && mapping_of(old) == mapping_of(new)
+}
+
 /// Returns the filters of a mirror or of one source. Servers allow no overlap between them.
 pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
     let sources = match link["subject_transforms"].as_array() {

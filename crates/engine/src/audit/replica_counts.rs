@@ -23,8 +23,8 @@ pub enum Agreement {
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaComparison {
     followers: BTreeMap<String, Agreement>,
-    /// The leader and its counts in the previous comparison.
-    leader: Option<(String, ReplicaState)>,
+    /// The leader in the previous comparison.
+    leader: Option<String>,
     /// The counts of all replicas in the previous comparison.
     earlier_states: BTreeMap<String, ReplicaState>,
     /// The followers whose first message has the sequence of the leader's, and another time.
@@ -42,8 +42,8 @@ impl ReplicaComparison {
         let Some(leader_state) = states.get(leader).copied() else {
             return;
         };
-        let before = self.leader.take();
-        let before = before.filter(|(name, _)| name == leader);
+        let is_same_leader = self.leader.as_deref() == Some(leader);
+        let before = self.earlier_states.get(leader).filter(|_| is_same_leader);
         self.followers.retain(|name, _| followers.contains(name));
         for name in followers {
             let Some(state) = states.get(name) else {
@@ -55,11 +55,11 @@ impl ReplicaComparison {
                     have_other_starts([leader_before, leader_state], [*earlier, *state])
                 })
             };
-            let result = match (previous, &before) {
+            let result = match (previous, before) {
                 (Some(Agreement::Equal), _) => Agreement::Equal,
                 _ if is_same(*state, leader_state) => Agreement::Equal,
                 // The follower has passed the previous position of the leader, which has moved on since.
-                (_, Some((_, before)))
+                (_, Some(before))
                     if !is_same(*before, leader_state)
                         && state.last_seq >= before.last_seq
                         && !starts_elsewhere(*before) =>
@@ -70,7 +70,7 @@ impl ReplicaComparison {
             };
             self.followers.insert(name.clone(), result);
         }
-        self.leader = Some((leader.to_owned(), leader_state));
+        self.leader = Some(leader.to_owned());
         self.earlier_states.clone_from(states);
     }
 

@@ -21,6 +21,7 @@ use super::error::Result;
 use super::read::Config;
 use super::timers::{HeaderSearch, Timer};
 use crate::backup::{BackupError, Eviction, StoredAmount};
+use crate::copies::is_same_link;
 use lifeboat_client::internal::{Connection, RequestError, StreamState};
 
 /// More than any limit admits.
@@ -29,8 +30,6 @@ const EVERYTHING: StoredAmount = StoredAmount {
     bytes: u64::MAX,
     age_ns: u64::MAX,
 };
-/// The fields of a mirror or source that select the messages of its upstream.
-const SELECTORS: [&str; 2] = ["filter_subject", "subject_transforms"];
 
 /// The planned change of an existing stream or consumer.
 pub(super) struct Update {
@@ -210,14 +209,11 @@ impl Update {
     }
 
     fn upstreams_of_changed_links(&self) -> BTreeSet<String> {
-        let is_kept = |upstream: &str, old: &Value| {
-            upstream_configs(&self.after).any(|(name, new)| {
-                name == upstream && SELECTORS.iter().all(|field| new[field] == old[field])
-            })
-        };
+        let is_kept =
+            |old: &Value| upstream_configs(&self.after).any(|(_, new)| is_same_link(old, new));
         upstream_configs(&self.before)
             // The server leaves a consumer alone that the user has provided.
-            .filter(|(upstream, link)| link["consumer"].is_null() && !is_kept(upstream, link))
+            .filter(|(_, link)| link["consumer"].is_null() && !is_kept(link))
             .map(|(upstream, _)| upstream.to_owned())
             .collect()
     }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::error::Result;
 use super::removals::Update;
 use crate::backup::BackupError;
-use crate::copies::{UpstreamName, filters_of, mapping_of};
+use crate::copies::{UpstreamName, filters_of, is_same_link};
 use lifeboat_client::internal::Connection;
 
 const START_FIELDS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
@@ -53,10 +53,7 @@ fn find_restarted_sources(update: &Update) -> Vec<UpstreamName<'_>> {
 }
 
 fn is_among(source: &Value, sources: &[Value]) -> bool {
-    sources.iter().any(|other| {
-        UpstreamName::of(other) == UpstreamName::of(source)
-            && mapping_of(other) == mapping_of(source)
-    })
+    sources.iter().any(|other| is_same_link(source, other))
 }
 
 fn repeats(new: &Value, old: &Value) -> bool {
