@@ -9,7 +9,7 @@ use crate::ui;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_client::internal::{Connection, option_words};
 use lifeboat_engine::internal::backup::BackupError;
-use lifeboat_model::internal::continuity::StreamKind;
+use lifeboat_model::internal::StreamKind;
 
 /// With these settings, the second stream would read or feed the running ones.
 const LINKS: [&str; 4] = ["mirror", "sources", "republish", "subject_transform"];

@@ -1,8 +1,7 @@
 //! Settings of random drills: limits, retention, consumers, and copies of the stream.
 
 use fastrand::Rng;
-use lifeboat_model::internal::RetentionPolicy;
-use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{RemovalRules, RetentionPolicy};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -97,11 +96,12 @@ pub(super) fn draw_settings(
     if !retention.is_null() {
         add(Table::Config, retention.clone());
     }
-    if !retention["max_msgs_per_subject"].is_null() || random.u8(..4) == 0 {
+    let limits = RemovalRules::of(&retention).stated_limits;
+    if limits.per_subject.is_some() || random.u8(..4) == 0 {
         add(Table::Stream, json!({ "keys": 50 }));
     }
     // Without a consumer, an interest stream stores nothing. With an idle one, it stores everything.
-    let policy = StreamConfig::of(&retention).retention();
+    let policy = limits.policy;
     let is_consumed = policy != RetentionPolicy::Limits;
     if policy == RetentionPolicy::Interest && random.bool() {
         add(Table::Stream, json!({ "idle_consumers": ["billing"] }));

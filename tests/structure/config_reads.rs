@@ -4,7 +4,21 @@ use std::fs;
 
 use super::{CRATES, files, root};
 
-const FIELDS: [&str; 5] = ["storage", "retention", "num_replicas", "mirror", "sources"];
+const FIELDS: [&str; 13] = [
+    "storage",
+    "retention",
+    "num_replicas",
+    "mirror",
+    "sources",
+    "max_age",
+    "max_msgs",
+    "max_bytes",
+    "max_msgs_per_subject",
+    "discard_new_per_subject",
+    "allow_rollup_hdrs",
+    "allow_msg_ttl",
+    "allow_msg_schedules",
+];
 /// What precedes the name of a field in a read.
 const READS: [&str; 6] = [
     "[",
@@ -65,7 +79,10 @@ fn only_the_views_read_the_main_fields() {
             }
         }
     }
-    assert_eq!(found, [""; 0], "use StreamConfig or ConsumerConfig");
+    assert_eq!(
+        found, [""; 0],
+        "use StreamConfig, ConsumerConfig or RemovalRules"
+    );
 }
 
 #[rstest::rstest]

@@ -5,8 +5,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::message::Message;
-use lifeboat_model::internal::Retention;
-use lifeboat_model::internal::effects::exact_header;
+use lifeboat_model::internal::RemovalRules;
 
 /// The header with the time to live of one message (ADR-43).
 pub const TTL_HEADER: &str = "Nats-TTL";
@@ -23,10 +22,18 @@ pub struct Expiry {
 impl Expiry {
     /// Reads the settings from a stream configuration.
     pub fn from_config(config: &Map<String, Value>) -> Self {
-        let age_ns = Retention::from_config(config).age_ns;
+        let rules = RemovalRules::of(config);
         Self {
-            max_age_ns: age_ns.and_then(|age| i64::try_from(age).ok()),
-            has_message_ttls: config.get("allow_msg_ttl") == Some(&Value::Bool(true)),
+            max_age_ns: rules.limits.age_ns.and_then(|age| i64::try_from(age).ok()),
+            has_message_ttls: rules.allows_ttls,
+        }
+    }
+
+    /// Returns the expiry of a stream that only obeys the time to live of each message.
+    pub fn by_ttls() -> Self {
+        Self {
+            max_age_ns: None,
+            has_message_ttls: true,
         }
     }
 
@@ -70,7 +77,7 @@ impl Expiry {
 }
 
 fn ttl_of<'a>(message: &Message<'a>) -> Option<&'a str> {
-    str::from_utf8(exact_header(message.headers, TTL_HEADER)?).ok()
+    message.header(TTL_HEADER)
 }
 
 /// Parses the time to live of a message: seconds, or a duration such as `1h`. Zero means none.

@@ -13,7 +13,7 @@ use super::archive::Archive;
 use super::error::{ArchiveError, Result};
 use super::expiry::Expiry;
 use super::scan::Scan;
-use lifeboat_model::internal::{Retention, RetentionPolicy, Sequences};
+use lifeboat_model::internal::{RemovalRules, RetentionPolicy, Sequences};
 
 /// Maximum number of subjects that are counted, which takes about 500 MiB.
 const MAX_SUBJECTS: usize = 16 << 20;
@@ -23,7 +23,7 @@ pub(super) fn apply(archive: &Archive, scan: &mut Scan) -> Result<()> {
     let Some(meta) = &scan.meta else {
         return Ok(());
     };
-    let retention = Retention::from_config(&meta.config);
+    let retention = RemovalRules::of(&meta.config).limits;
     let expiry = Expiry::from_config(&meta.config);
     let count_in_blocks = scan.live.len();
     let first = archive.first_sequence;

@@ -1,5 +1,7 @@
 //! Splits one direction of a NATS client connection into its operations.
 
+use lifeboat_model::internal::exact_header;
+
 /// The longest control line. Servers allow 4 KiB by default, and send long `INFO` lines.
 pub const MAX_LINE: usize = 256 << 10;
 /// The largest message. Servers accept no more, unless their `max_pending` is raised.
@@ -209,9 +211,7 @@ pub fn text(bytes: &[u8]) -> String {
 impl<'a> Message<'a> {
     /// The value of a header. Servers compare names exactly.
     pub fn header(&self, name: &str) -> Option<&'a [u8]> {
-        let mut lines = self.headers.split(|byte| *byte == b'\n');
-        let value = lines.find_map(|line| line.strip_prefix(name.as_bytes())?.strip_prefix(b":"));
-        value.map(<[u8]>::trim_ascii)
+        exact_header(self.headers, name)
     }
 
     pub fn has_header_in_any_case(&self, name: &str) -> bool {

@@ -7,8 +7,7 @@ use lifeboat_archive::internal::Message;
 pub(crate) use lifeboat_archive::internal::offline::short_hash;
 use lifeboat_archive::internal::offline::{SourcePositions, is_mirror};
 use lifeboat_client::internal::{Connection, Exporter, RequestError, StreamState, UpstreamInfo};
-use lifeboat_model::internal::copy_configs;
-use lifeboat_model::internal::effects::exact_header;
+use lifeboat_model::internal::{copy_configs, exact_header};
 
 /// The header in which a stream with sources records where a message came from.
 pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";

@@ -17,7 +17,8 @@ use serde_json::{Map, Value};
 pub use field_type::FieldType;
 pub use fields::{ConfigKind, Field};
 pub use views::{
-    ConsumerConfig, RetentionPolicy, Storage, StreamConfig, links_mut, mirror_mut, sources_mut,
+    ConfigJson, ConsumerConfig, RetentionPolicy, Storage, StreamConfig, links_mut, mirror_mut,
+    sources_mut,
 };
 
 /// Whether a stream accepts atomic batches.

@@ -9,10 +9,11 @@ pub use super::consumer::{
 pub use super::digest::Digest;
 pub use super::duration::{DurationError, parse_duration};
 pub use super::encoding::{decode_pem, decode_text};
+pub use super::headers::{HeaderBlock, exact_header, header_value, is_deletion, publisher_id_of};
 pub use super::identity::{Identity, Life, Origin, parse_time_ns};
-pub use super::message::{Fingerprint, RECORD_BYTES, StoredMessage, header_value};
+pub use super::message::{Fingerprint, RECORD_BYTES, StoredMessage};
 pub use super::name_filter::{PLACEHOLDER_PREFIX, PLACEMENT_PROBE_PREFIX};
-pub use super::retention::Retention;
+pub use super::removal::{Eviction, Limit, RemovalRules, Retention, StoredAmount, StreamKind};
 pub use super::size::{SizeUnits, parse_size};
 pub use super::subject::SubjectPattern;
 pub use super::subject_tree::SubjectTree;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Digest;
+use super::headers::header_value;
 
 /// The header by which a stream detects duplicate publishes.
 const MESSAGE_ID: &str = "Nats-Msg-Id";
@@ -49,7 +50,7 @@ impl StoredMessage {
         self.header(MESSAGE_ID).unwrap_or_default()
     }
 
-    /// Returns the value of a header. Names are compared without regard to case.
+    /// Returns the value of a header. Like a server, it tells `nats-msg-id` from `Nats-Msg-Id`.
     pub fn header(&self, name: &str) -> Option<&str> {
         header_value(&self.headers, name)
     }
@@ -67,20 +68,12 @@ impl StoredMessage {
     }
 }
 
-/// Returns the value of a header in a header block. Names are compared without regard to case.
-pub fn header_value<'a>(headers: &'a [u8], name: &str) -> Option<&'a str> {
-    let lines = std::str::from_utf8(headers).ok()?.lines();
-    let mut pairs = lines.filter_map(|line| line.split_once(':'));
-    let value = pairs.find(|(key, _)| key.eq_ignore_ascii_case(name));
-    value.map(|(_, value)| value.trim_ascii())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_case_of_header_names_is_ignored() {
+    fn only_the_exact_header_is_the_id() {
         let message = |headers: &'static [u8]| StoredMessage {
             sequence: 1,
             subject: String::from("a"),
@@ -89,10 +82,10 @@ mod tests {
             time_ns: 0,
         };
         assert_eq!(
-            message(b"NATS/1.0\r\nX: y\r\nnats-msg-id: 7\r\n\r\n").id(),
+            message(b"NATS/1.0\r\nX: \xff\r\nNats-Msg-Id: 7\r\n\r\n").id(),
             "7"
         );
-        assert_eq!(message(b"NATS/1.0\r\nX: y\r\n\r\n").id(), "");
+        assert_eq!(message(b"NATS/1.0\r\nnats-msg-id: 7\r\n\r\n").id(), "");
         assert_eq!(message(b"\xff\xfe").id(), "");
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use lifeboat_harness::{Cluster, ConfigError, MAX_NODES, ServerConfig};
+use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::{SizeUnits, parse_size};
-use serde_json::Value;
 
 use crate::spec::StreamSpec;
 
@@ -69,7 +69,7 @@ impl Reservations {
 pub(super) type Placed<'a> = (&'a StreamSpec, Vec<usize>);
 
 fn reserved(stream: &StreamSpec) -> u128 {
-    let bytes = stream.config.get("max_bytes").and_then(Value::as_u64);
+    let bytes = StreamConfig::of(&stream.config).max_bytes();
     bytes.unwrap_or(0).into()
 }
 

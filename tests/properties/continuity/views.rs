@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::continuity::{
-    Counts, End, KeyChanges, Mark, Probe, Rules, Sighting, Worker, wanted,
+    Counts, End, KeyChanges, Mark, Probe, Sighting, Worker, wanted,
 };
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 use super::stream::{Kind, MAX_PAYLOAD, Message, Stream};
 
@@ -37,10 +37,8 @@ pub(super) fn survey(stream: &Stream) -> Sighting {
     Sighting {
         created_ns: Some(stream.created_ns),
         read_at_ns: Some(stream.now_ns),
-        rules: Rules {
-            max_payload: MAX_PAYLOAD,
-            ..Rules::from_config(stream.config().as_object().unwrap())
-        },
+        rules: RemovalRules::of(&stream.config()),
+        max_payload: Some(MAX_PAYLOAD),
         limits_digest: Some(format!("{:?}", stream.limits)),
         counts: Counts {
             messages: stream.messages.len() as u64,

@@ -13,6 +13,7 @@ use super::super::cursor::{put_uvarint, put_varint};
 use super::super::message::Message;
 use super::hash::HashKey;
 use super::index::MAGIC;
+use lifeboat_model::internal::RemovalRules;
 
 const VERSION: u8 = 1;
 const MAX_SUBJECTS: usize = 100_000;
@@ -45,10 +46,8 @@ struct Subject {
 
 impl IndexWriter {
     pub(super) fn begin(config: &Map<String, Value>) -> Self {
-        let is_set = |field: &&str| config.get(*field) == Some(&Value::Bool(true));
-        let fields = ["allow_msg_ttl", "allow_msg_schedules"];
         Self {
-            is_omitted: fields.iter().any(is_set),
+            is_omitted: RemovalRules::of(config).can_time_messages(),
             ..Self::default()
         }
     }

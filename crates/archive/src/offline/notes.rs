@@ -11,7 +11,7 @@ use super::edit::Edit;
 use super::manifest::{BackupMethod, Manifest};
 use super::of_drill::find_backup_of_drill;
 use super::system_files::SystemFiles;
-use lifeboat_model::internal::{Origin, Retention, count};
+use lifeboat_model::internal::{Origin, RemovalRules, count};
 
 impl BackupFiles {
     /// Returns the notes of the backup, in sentences. A backup without a manifest has one only if it was edited.
@@ -69,8 +69,8 @@ impl BackupFiles {
                 rolled_back.join(", ")
             ));
         }
-        let retention = self.config().map(Retention::from_config);
-        let has_keys = retention.is_some_and(|retention| retention.per_subject.is_some());
+        let rules = self.config().map(RemovalRules::of);
+        let has_keys = rules.is_some_and(|rules| rules.limits.per_subject.is_some());
         if manifest.removed_meanwhile > 0 && has_keys {
             notes.push(String::from(
                 "an earlier release made this backup: keys and subjects that were updated meanwhile can be missing",

@@ -23,9 +23,8 @@ use serde_json::{Map, Value};
 
 use super::consumers::{SavedConsumer, resolve_consumers};
 use crate::{Archive, Consumer, Pending, Result, Scan};
-use lifeboat_model::internal::{
-    Retention, RetentionPolicy, Sequences, SubjectPattern, SubjectTree, count, filter_subjects,
-};
+use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{Sequences, SubjectPattern, SubjectTree, count, filter_subjects};
 
 /// The consumers of a backup, with the states that repeat the fewest deliveries and skip none.
 #[derive(Debug, Clone)]
@@ -83,7 +82,7 @@ impl Resumption {
         let mut resumption = Self {
             consumers: consumers.collect(),
         };
-        let removes_acknowledged = Retention::from_config(config).policy != RetentionPolicy::Limits;
+        let removes_acknowledged = StreamConfig::of(config).is_queue();
         let limited = resumption.consumers.iter();
         let limited = limited.filter(|resumed| resumed.consumer.max_deliver().is_some());
         let last_dead_letter = limited.map(|resumed| resumed.delivered).max();

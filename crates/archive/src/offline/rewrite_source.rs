@@ -230,8 +230,8 @@ impl RewriteSource {
 /// Raises the size limit of a stream that gets file storage, if its messages exceed it there. The server would otherwise
 /// evict the first ones. In memory, each message counts up to 18 bytes less.
 pub fn raise_size_limit(config: &mut Map<String, Value>, bytes: u64) {
-    let limit = config.get("max_bytes").and_then(Value::as_u64);
-    if limit.is_some_and(|limit| (1..bytes).contains(&limit)) {
+    let limit = StreamConfig::of(config).max_bytes();
+    if limit.is_some_and(|limit| limit < bytes) {
         config.insert(String::from("max_bytes"), Value::from(bytes));
     }
 }

@@ -9,7 +9,7 @@ use super::account::AccountFiles;
 use super::backup_files::BackupFiles;
 use crate::{ArchiveFormat, BackupLayout, Consumer, Scan, StreamState};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{Retention, RetentionPolicy, count, parse_time_ns};
+use lifeboat_model::internal::{RemovalRules, Retention, RetentionPolicy, count, parse_time_ns};
 
 /// How long after its start a backup may reach the oldest messages.
 const START_NS: i64 = 60_000_000_000;
@@ -56,7 +56,7 @@ pub(super) enum Shortfall {
 
 impl Shortfall {
     pub(super) fn of(config: &Map<String, Value>, state: &StreamState, scan: &Scan) -> Self {
-        let retention = Retention::from_config(config);
+        let retention = RemovalRules::of(config).limits;
         let absence = Absence { state, scan };
         let is_completed = |consumer: &Consumer| absence.is_acknowledged_by(consumer);
         let is_consumed = match retention.policy {

@@ -8,7 +8,7 @@ use super::index::Config;
 use super::state::{Consumer, Fate, Model, StreamCheck, stricter_setting};
 use crate::history::{Event, Lookup, OBSERVED};
 use crate::model::TestResult;
-use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::StreamConfig;
 
 /// What a stream shows after it has lost messages.
@@ -173,8 +173,8 @@ fn removal(check: StreamCheck<'_>) -> Option<Cause<'_>> {
     let Some(Lookup::Exists(found)) = check.stream.account.found else {
         return None;
     };
-    let intended = Retention::from_config(check.stream.config()?);
-    if let Some(setting) = stricter_setting(&Retention::from_config(found), &intended) {
+    let intended = RemovalRules::of(check.stream.config()?).limits;
+    if let Some(setting) = stricter_setting(&RemovalRules::of(found).limits, &intended) {
         return Some(Cause::Limited { stream, setting });
     }
     (is_in_memory(found) && !is_meant_for_memory(check) && check.state.lives.has_restarted())

@@ -2193,6 +2193,31 @@ fn found_with(max_msgs: u64) -> Value {
 }
 
 #[test]
+fn a_stream_with_an_unknown_setting_loses_nothing_for_certain() {
+    let result_with = |config: Value| {
+        let mut history = HistoryBuilder::new();
+        let mut events = history
+            .publish(1..=9)
+            .end(&[|messages| drop(messages.remove(4))]);
+        let intended = json!({ "intended": {
+            "name": S, "presence": "present", "config": config,
+            "alternatives": [], "has_quorum": true, "accepts_messages": true, "consumers": [],
+        } });
+        let fact = serde_json::from_value(intended).unwrap();
+        let event = Event::Account { fact };
+        events.push(TimedEvent { at_us: 99, event });
+        let report = check(&rules(LossScope::Nothing, 1), &events);
+        let texts = format!("{:?}", report.findings);
+        (report.result, texts.contains("keep_latest"))
+    };
+    assert_eq!(result_with(json!({})), (TestResult::Fail, false));
+    assert_eq!(
+        result_with(json!({ "keep_latest": 8 })),
+        (TestResult::Inconclusive, true)
+    );
+}
+
+#[test]
 fn the_account_fails_only_with_a_definite_response() {
     use FindingKind::{Misconfigured, NotChecked, Undeclared, Unusable};
     use TestResult::{Fail, Inconclusive, Pass};

@@ -19,7 +19,7 @@ use crate::streams::versions::SERVER_PING;
 use crate::transport::connection::Connection;
 use crate::transport::successor::limit_reconnects;
 use lifeboat_model::internal::accident::{Client, Operation, Request};
-use lifeboat_model::internal::{Retention, parse_time_ns};
+use lifeboat_model::internal::{RemovalRules, Retention, parse_time_ns};
 
 pub(crate) const AUDIT: &str = "$JS.EVENT.ADVISORY.API";
 /// The announcements that can wait for the reader. The client drops further ones.
@@ -168,7 +168,9 @@ impl Announcement {
         };
         let audit: Audit = serde_json::from_slice(payload).ok()?;
         let response: Value = serde_json::from_str(&audit.response).ok()?;
-        let limits = response["config"].as_object().map(Retention::from_config);
+        let limits = response["config"]
+            .as_object()
+            .map(|config| RemovalRules::of(config).limits);
         if let Operation::Purge { messages } = &mut operation {
             *messages = response["purged"].as_u64().filter(|purged| *purged > 0)?;
         }

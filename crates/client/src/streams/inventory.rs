@@ -10,6 +10,7 @@ use super::stored::MAX_LISTED;
 use super::stream::ClusterInfo;
 use crate::error::Result;
 use crate::transport::connection::Connection;
+use lifeboat_model::internal::RemovalRules;
 
 /// The most subjects that are requested.
 const MAX_SUBJECTS: u64 = 10_000;
@@ -52,7 +53,10 @@ impl Connection {
         // The first gap can appear between the two requests.
         let with_deleted = info.state.num_deleted <= MAX_LISTED;
         let has_gaps = with_deleted && info.state.num_deleted > 0;
-        let with_subjects = info.config["max_msgs_per_subject"].as_i64() > Some(0)
+        let with_subjects = RemovalRules::of(&info.config)
+            .stated_limits
+            .per_subject
+            .is_some()
             && info.state.num_subjects <= MAX_SUBJECTS;
         if has_gaps || (with_subjects && info.state.messages > 0) {
             let filter = if with_subjects { ">" } else { "" };

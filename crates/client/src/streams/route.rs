@@ -16,7 +16,7 @@ use super::stream::StreamInfo;
 use crate::error::{RequestError, Result};
 use crate::transport::connection::Connection;
 use crate::transport::raw::RawClient;
-use lifeboat_model::internal::continuity::StreamKind;
+use lifeboat_model::internal::StreamKind;
 
 const LOCAL_API: &str = "$JS.API";
 /// How long a second connection that could not be opened is not tried again.

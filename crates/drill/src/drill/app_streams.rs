@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use lifeboat_harness::StreamMembers;
 use lifeboat_wait::{Probe, until};
-use serde_json::Value;
 
 use super::absence::is_stream_absent;
 use super::final_read::{SettledStream, patience, record_bounds};
@@ -13,6 +12,7 @@ use super::replica_read_api;
 use crate::environment::{App, DrillContext, has_copied_all, replicas_equal, running_members};
 use crate::history::{AppEvent, Event};
 use crate::spec::StreamSpec;
+use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::StreamConfig;
 
 /// Finds the streams that applications use and that are not `declared`. Returns those to read from disk, and reads the others.
@@ -105,15 +105,10 @@ async fn read_stream(
 
 /// Whether servers can add or remove single messages until they stop, so that the disks of the replicas would differ.
 fn has_timers(context: &DrillContext<'_>, stream: &StreamSpec) -> bool {
-    let is_allowed = |field| stream.config.get(field) == Some(&Value::Bool(true));
-    let has_markers = stream
-        .config
-        .get("subject_delete_marker_ttl")
-        .and_then(Value::as_u64)
-        > Some(0);
-    let has_lifetimes = is_allowed("allow_msg_ttl")
-        && context.apps.total(|activity| activity.messages_with_ttl) > 0;
-    has_markers || has_lifetimes || is_allowed("allow_msg_schedules")
+    let rules = RemovalRules::of(&stream.config);
+    let has_lifetimes =
+        rules.allows_ttls && context.apps.total(|activity| activity.messages_with_ttl) > 0;
+    rules.has_expiring_markers || has_lifetimes || rules.allows_schedules
 }
 
 /// Keeps a stream from passing with fewer replicas than it should have.

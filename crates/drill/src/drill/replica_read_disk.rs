@@ -16,8 +16,8 @@ use super::final_read::SettledStream;
 use crate::environment::{DrillContext, store_keys};
 use crate::history::Event;
 use crate::spec::StreamSpec;
-use lifeboat_archive::internal::{Archive, Expiry, Level, Scan, StoreKeys};
-use lifeboat_model::internal::{Digest, Fingerprint, Retention};
+use lifeboat_archive::internal::{Archive, Level, Scan, StoreKeys};
+use lifeboat_model::internal::{Digest, Fingerprint, RemovalRules};
 
 /// What the files of a replica show.
 #[derive(Default)]
@@ -221,7 +221,8 @@ fn read_copy(
 
 /// Whether limits or consumers remove messages of a stream. Only the index records that; other removals leave tombstones.
 fn removes_messages(config: &Map<String, Value>) -> bool {
-    Retention::from_config(config).removes_messages() || Expiry::from_config(config).is_set()
+    let rules = RemovalRules::of(config);
+    rules.can_remove_plain_messages() || rules.can_drain()
 }
 
 /// Replaces the configuration in a copied store if it has not the name of the stream, because the checksums of

@@ -9,6 +9,7 @@ use super::check::{Check, CheckName, CheckResult};
 use crate::model::TestResult;
 use crate::probe::{NAME, OPERATION_TIMEOUT, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
 use lifeboat_client::internal::{Connection, Delivery, RequestError};
+use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::StreamConfig;
 
 /// JetStream's error codes for a consumer that is not allowed beside the existing ones: too many consumers, or
@@ -41,7 +42,7 @@ pub(super) async fn check_usability(
     let check = attempt().await;
 
     // With a short `max_age`, the probe can expire while the new consumer elects its leader.
-    let expires = config.get("max_age").and_then(Value::as_u64) > Some(0);
+    let expires = RemovalRules::of(config).limits.age_ns.is_some();
     if check.result == CheckResult::Ran(TestResult::Inconclusive) && expires {
         return attempt().await;
     }

@@ -27,8 +27,8 @@ use super::stream_expect::{StreamExpectTable, StreamExpectation};
 use crate::model::{Routing, StreamSource};
 use defined::{Relations, StreamDetails, adapt};
 use entry::NamedEntry;
-use lifeboat_model::internal::Retention;
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::{RemovalRules, Retention};
 use subjects::{MAX_KEYS, Subjects};
 
 /// A stream. Its messages come from the workload, from steps, or from other streams.
@@ -163,7 +163,7 @@ impl StreamTable {
             nodes: self.initial_nodes(cluster, replicas)?,
             replicas: as_usize(expected_replicas.unwrap_or(replicas)),
             expected_replicas: expected_replicas.map(as_usize),
-            retention: Retention::from_config(&config),
+            retention: RemovalRules::of(&config).limits,
             in_memory: StreamConfig::of(&config).is_in_memory(),
             config,
             expect: StreamExpectation::default(),

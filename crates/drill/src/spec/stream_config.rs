@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::at::{At, Result};
 use crate::model::StreamSource;
 use lifeboat_model::internal::config::{ConfigKind, FieldType};
-use lifeboat_model::internal::{Retention, SubjectPattern, did_you_mean};
+use lifeboat_model::internal::{Limit, RemovalRules, Retention, SubjectPattern, did_you_mean};
 
 /// Fields of a stream configuration, as the server names them.
 pub(crate) type Config = BTreeMap<At<String>, Value>;
@@ -16,14 +16,6 @@ pub(crate) type Config = BTreeMap<At<String>, Value>;
 const IDENTITY: [&str; 5] = ["name", "subjects", "mirror", "sources", "subject_transform"];
 /// Fields that have to stay the same during a drill.
 const FIXED: [&str; 2] = ["retention", "storage"];
-/// Fields with which the server removes messages.
-const EVICTING: [&str; 5] = [
-    "max_age",
-    "max_bytes",
-    "max_msgs",
-    "max_msgs_per_subject",
-    "retention",
-];
 
 const NUMBERS: [&str; 2] = ["max_msgs", "max_msgs_per_subject"];
 
@@ -140,7 +132,7 @@ fn is_subject_list(value: &Value) -> bool {
 /// content of its upstreams.
 pub(super) fn check_evicts_nothing(source: &StreamSource, config: &Config) -> Result<()> {
     let mut keys = config.keys();
-    let Some(key) = keys.find(|key| EVICTING.contains(&key.as_str())) else {
+    let Some(key) = keys.find(|key| is_evicting(key)) else {
         return Ok(());
     };
     let content = match source {
@@ -153,9 +145,13 @@ pub(super) fn check_evicts_nothing(source: &StreamSource, config: &Config) -> Re
     Err(key.error(message))
 }
 
+fn is_evicting(field: &str) -> bool {
+    field == "retention" || Limit::ALL.iter().any(|limit| limit.field() == field)
+}
+
 /// Adds the messages that the server may remove after a change of the configuration.
 pub(super) fn add_retention(retention: &mut Retention, config: &Map<String, Value>) {
-    let later = Retention::from_config(config);
+    let later = RemovalRules::of(config).limits;
     let min = |a: Option<u64>, b: Option<u64>| a.into_iter().chain(b).min();
     retention.messages = min(retention.messages, later.messages);
     retention.per_subject = min(retention.per_subject, later.per_subject);
@@ -170,7 +166,7 @@ mod tests {
     use super::*;
 
     fn retention(fields: &Value) -> Retention {
-        Retention::from_config(fields.as_object().unwrap())
+        RemovalRules::of(fields.as_object().unwrap()).limits
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::environment::{check_complete, is_complete, leader_state, read_replica
 use crate::history::Shortfall;
 use crate::spec::{MAX_REPLICAS, StreamSpec};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{Retention, count};
+use lifeboat_model::internal::{count, RemovalRules};
 
 /// Wait until a stream and its durable consumers have finished any move and have complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -132,7 +132,7 @@ async fn probe_undeclared(
 ) -> Probe<()> {
     let complete = async {
         let config = current_config(context, stream).await?;
-        let evicts_messages = Retention::from_config(&config).removes_messages();
+        let evicts_messages = RemovalRules::of(&config).can_remove_plain_messages();
         let replicas = wanted.unwrap_or_else(|| count_replicas(&config));
         check_complete(context.cluster(), stream, evicts_messages, replicas).await
     };

@@ -7,9 +7,9 @@ use super::backups::Backups;
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
 use super::unchecked::Unchecked;
 use super::upstreams::Upstream;
-use crate::continuity::rules_of;
 use crate::survey::Replica;
 use lifeboat_client::internal::{ConsumerInfo, PeerInfo, ReplicaState, StreamInfo};
+use lifeboat_model::internal::RemovalRules;
 
 /// The collected state of an account.
 #[derive(Debug, Clone, Default)]
@@ -198,7 +198,11 @@ impl StreamFacts {
         else {
             return;
         };
-        let rules = self.info.as_ref().map(rules_of).unwrap_or_default();
+        let rules = self
+            .info
+            .as_ref()
+            .map(|info| RemovalRules::of(&info.config))
+            .unwrap_or_default();
         let aligned = replicas
             .iter()
             .map(|(node, replica)| (node.clone(), align_expiry(&rules, *replica, *led).state));

@@ -175,6 +175,9 @@ fn describe_doubt(doubt: Doubt) -> &'static str {
         Doubt::CreationTime => {
             "whether these streams were created again, or a restart has changed their creation time (nats-server 2.15 keeps it)"
         }
+        Doubt::UnknownSetting => {
+            "whether a setting that this version of Lifeboat does not know has removed the messages that are gone"
+        }
         Doubt::NearLimit => "whether a limit or a purge has removed the oldest messages",
         Doubt::Jobs => "whether workers have finished all jobs that are gone",
         Doubt::Transient => {

@@ -43,8 +43,7 @@ impl SystemView<'_> {
         sighting.read_at_ns = Some(self.survey.time_ns);
         let key = StreamKey::new(self.id, info.name());
         sighting.allows_resets = self.survey.has_replica_on(&key, &RESETS_CONSUMERS_SINCE);
-        sighting.rules.moves_creation_time &=
-            !self.survey.has_replica_on(&key, &DATES_RESTORES_SINCE);
+        sighting.moves_creation_time &= !self.survey.has_replica_on(&key, &DATES_RESTORES_SINCE);
         if let Some(seen) = self.survey.streams.get(&key) {
             sighting.counts.subjects = Some(seen.subjects);
             sighting.end.time_ns = seen.last_time_ns();

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::survey::Replica;
 use lifeboat_client::internal::ReplicaState;
-use lifeboat_model::internal::continuity::{Counts, Rules, is_expiry_skew};
+use lifeboat_model::internal::RemovalRules;
+use lifeboat_model::internal::continuity::{Counts, is_expiry_skew};
 
 /// How a follower's replica compares to the leader's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,7 +122,11 @@ pub(super) fn is_fork(follower: Replica, leader: Replica) -> bool {
 }
 
 /// Returns a follower as if its timer for `max_age` had fired with the leader's.
-pub(super) fn align_expiry(rules: &Rules, mut follower: Replica, leader: Replica) -> Replica {
+pub(super) fn align_expiry(
+    rules: &RemovalRules,
+    mut follower: Replica,
+    leader: Replica,
+) -> Replica {
     let counts = |replica: Replica| Counts {
         messages: replica.state.messages,
         first_sequence: replica.state.first_seq,

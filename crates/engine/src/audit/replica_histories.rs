@@ -4,8 +4,8 @@
 use super::replica_counts::{
     Agreement, ReplicaComparison, align_expiry, have_other_starts, is_fork,
 };
-use crate::continuity::rules_of;
 use crate::survey::{Replica, SeenStream};
+use lifeboat_model::internal::RemovalRules;
 
 /// How a follower differs from its leader. The worst difference comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,7 +34,7 @@ pub(crate) fn compare_replicas<'a>(
         .peers
         .iter()
         .filter(|node| *node != leader && responds(node));
-    let rules = rules_of(&now.info);
+    let rules = RemovalRules::of(&now.info.config);
     let differences = followers.filter_map(|node| {
         let led = replicas(leader);
         let own = [0, 1].map(|survey| align_expiry(&rules, replicas(node)[survey], led[survey]));
@@ -109,7 +109,6 @@ fn find_difference(leader: [Replica; 2], own: [Replica; 2]) -> Option<Difference
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lifeboat_model::internal::continuity::Rules;
 
     /// Returns a replica that ends at sequence 1000, of a stream with ten messages per second.
     fn replica(first_seq: u64, is_leader: bool) -> Replica {
@@ -150,7 +149,7 @@ mod tests {
     fn timers_explain_a_few_seconds_of_the_oldest_messages() {
         let leader = replica(500, true);
         let config = serde_json::json!({ "max_age": 1, "num_replicas": 3 });
-        let rules = Rules::from_config(config.as_object().unwrap());
+        let rules = RemovalRules::of(config.as_object().unwrap());
         let compare =
             |follower| find_difference([leader; 2], [align_expiry(&rules, follower, leader); 2]);
         assert_eq!(compare(replica(490, false)), None);

@@ -49,7 +49,6 @@ pub use save::backup_stream::back_up_stream;
 pub use summary::{BackupSummary, RestoreSummary};
 
 pub(crate) use blocking::run_blocking;
-pub(crate) use overrides::{Eviction, StoredAmount};
 pub(crate) use plan::kept_upstreams::{KeptLink, check_kept_links};
 pub(crate) use plan::plan_account::plan_account_offline;
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;

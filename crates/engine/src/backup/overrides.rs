@@ -1,7 +1,5 @@
 //! Changes to the configuration of a restored stream, and the messages that they would evict.
 
-use std::time::Duration;
-
 use serde_json::{Map, Value};
 
 use super::error::{BackupError, Result};
@@ -9,7 +7,9 @@ use super::restore_marker::remove_marker;
 use super::subject_guard::restore_subjects;
 
 use lifeboat_model::internal::config::{ConfigKind, StreamConfig};
-use lifeboat_model::internal::{RetentionPolicy, did_you_mean};
+use lifeboat_model::internal::{
+    Eviction, RemovalRules, RetentionPolicy, StoredAmount, did_you_mean,
+};
 
 /// Changes to the configuration of a restored stream.
 #[derive(Debug, Clone, Default)]
@@ -75,9 +75,10 @@ impl Overrides {
 
 /// Servers reject a duplicate window above `max_age`, and shorten their default one in the same way.
 fn fit_duplicate_window(config: &mut Map<String, Value>) {
-    let nanoseconds = |field: &str| config.get(field).and_then(Value::as_u64).unwrap_or(0);
-    let max_age_ns = nanoseconds("max_age");
-    if (1..nanoseconds("duplicate_window")).contains(&max_age_ns) {
+    let window_ns = config.get("duplicate_window").and_then(Value::as_u64);
+    if let Some(max_age_ns) = RemovalRules::of(config).limits.age_ns
+        && Some(max_age_ns) < window_ns
+    {
         config.insert(String::from("duplicate_window"), Value::from(max_age_ns));
     }
 }
@@ -105,113 +106,36 @@ pub fn parse_setting(text: &str) -> Result<(String, Value), String> {
     ))
 }
 
-/// Returns a limit of a configuration. Zero and negative values mean that there is no limit.
-fn limit_of(config: &Map<String, Value>, field: &str) -> Option<u64> {
-    let limit = config.get(field).and_then(Value::as_u64);
-    limit.filter(|limit| *limit > 0)
-}
-
-/// What a backup or a stream contains, for the comparison with limits.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct StoredAmount {
-    pub(crate) messages: u64,
-    pub(crate) bytes: u64,
-    /// The age of the first message in nanoseconds.
-    pub(crate) age_ns: u64,
-}
-
-/// A changed setting for which a server removes stored messages. Servers do that silently.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Eviction {
-    Age(Duration),
-    Capacity {
-        field: &'static str,
-        unit: &'static str,
-        limit: u64,
-        stored: u64,
-    },
-    /// It removes messages only if a subject has more than this limit.
-    PerSubject(u64),
-    Retention {
-        before: RetentionPolicy,
-        after: RetentionPolicy,
-    },
-    /// A server removes the messages before this sequence when it loads the stream.
-    FirstSequence(u64),
-}
-
-impl Eviction {
-    /// A raised `max_age` is no eviction, because it keeps all messages that the original would keep.
-    pub(crate) fn find_all(
-        original: &Map<String, Value>,
-        config: &Map<String, Value>,
-        stored: StoredAmount,
-    ) -> Vec<Self> {
-        let lowered_below = |field, amount: u64| {
-            let before = limit_of(original, field).unwrap_or(u64::MAX);
-            limit_of(config, field).filter(|limit| *limit < before.min(amount))
-        };
-        // A stream with `discard: new` evicts nothing, so it can have more than its own limit.
-        let evicts = !StreamConfig::of(config).discards_new();
-        let begins_to_evict = evicts && StreamConfig::of(original).discards_new();
-        let capacity = |field, unit, stored| {
-            let limit = limit_of(config, field).filter(|limit| evicts && *limit < stored)?;
-            (begins_to_evict || config.get(field) != original.get(field)).then_some(
-                Self::Capacity {
-                    field,
-                    unit,
-                    limit,
-                    stored,
-                },
-            )
-        };
-        let [before, after] = [original, config].map(|config| StreamConfig::of(config).retention());
-        let becomes_queue = before != after && after != RetentionPolicy::Limits;
-        let first_sequence = limit_of(config, "first_seq")
-            .filter(|first| Some(*first) > limit_of(original, "first_seq"));
-
-        let evictions = [
-            lowered_below("max_age", stored.age_ns).map(|age| Self::Age(Duration::from_nanos(age))),
-            capacity("max_msgs", "messages", stored.messages),
-            capacity("max_bytes", "bytes", stored.bytes),
-            lowered_below("max_msgs_per_subject", stored.messages).map(Self::PerSubject),
-            becomes_queue.then_some(Self::Retention { before, after }),
-            first_sequence.map(Self::FirstSequence),
-        ];
-        evictions.into_iter().flatten().collect()
-    }
-
-    fn describe_for_restore(self, config: StreamConfig<'_>) -> String {
-        // Servers ignore some limits in the update of a sealed stream.
-        let remedy = if config.is_sealed() {
-            "use --set sealed=false instead, and change it after the restore"
-        } else {
-            "change it after the restore"
-        };
-        match self {
-            Self::Age(age) => format!(
-                "max_age {} is less than the age of the backup's messages, so they would expire immediately; {remedy}",
-                humantime::format_duration(age)
-            ),
-            Self::Capacity {
-                field,
-                unit,
-                limit,
-                stored,
-            } => format!(
-                "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages; {remedy}"
-            ),
-            Self::PerSubject(limit) => format!(
-                "max_msgs_per_subject {limit} is less than in the backup, so the server could evict messages; {remedy}"
-            ),
-            Self::Retention { before, after } => format!(
-                "the server would remove messages if retention changes; {}",
-                retention_remedy(before, after)
-            ),
-            Self::FirstSequence(_) => String::from(
-                "the server would remove the messages before a higher first_seq; purge the stream up to that sequence after the restore",
-            ),
-        }
+fn describe_eviction(eviction: Eviction, config: StreamConfig<'_>) -> String {
+    // Servers ignore some limits in the update of a sealed stream.
+    let remedy = if config.is_sealed() {
+        "use --set sealed=false instead, and change it after the restore"
+    } else {
+        "change it after the restore"
+    };
+    match eviction {
+        Eviction::Age(age) => format!(
+            "max_age {} is less than the age of the backup's messages, so they would expire immediately; {remedy}",
+            humantime::format_duration(age)
+        ),
+        Eviction::Capacity {
+            field,
+            unit,
+            limit,
+            stored,
+        } => format!(
+            "{field} {limit} is less than the {stored} {unit} of the backup, so the server would evict messages; {remedy}"
+        ),
+        Eviction::PerSubject(limit) => format!(
+            "max_msgs_per_subject {limit} is less than in the backup, so the server could evict messages; {remedy}"
+        ),
+        Eviction::Retention { before, after } => format!(
+            "the server would remove messages if retention changes; {}",
+            retention_remedy(before, after)
+        ),
+        Eviction::FirstSequence(_) => String::from(
+            "the server would remove the messages before a higher first_seq; purge the stream up to that sequence after the restore",
+        ),
     }
 }
 
@@ -222,10 +146,14 @@ pub(super) fn eviction_obstacles(
     stored: StoredAmount,
 ) -> Vec<String> {
     let settings = StreamConfig::of(config);
-    Eviction::find_all(original, config, stored)
-        .into_iter()
-        .map(|eviction| eviction.describe_for_restore(settings))
-        .collect()
+    Eviction::find_all(
+        &RemovalRules::of(original),
+        &RemovalRules::of(config),
+        stored,
+    )
+    .into_iter()
+    .map(|eviction| describe_eviction(eviction, settings))
+    .collect()
 }
 
 /// Servers reject an update from or to `workqueue`.

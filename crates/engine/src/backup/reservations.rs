@@ -54,12 +54,11 @@ impl Reservation {
             connection: connection.clone(),
             stream: plan.stream.clone(),
             max_bytes,
-            discard: Value::from(
-                plan.config
-                    .get("discard")
-                    .and_then(Value::as_str)
-                    .unwrap_or("old"),
-            ),
+            discard: plan
+                .config
+                .get("discard")
+                .cloned()
+                .unwrap_or_else(|| Value::from("old")),
             requires_max_bytes: plan.upload.requires_max_bytes,
         })
     }

@@ -102,7 +102,7 @@ fn are_independent(step: &Step, next: &Step) -> bool {
             .iter()
             .any(|change| SHARED_FIELDS.contains(&&*change.field)),
         Action::Create | Action::Unchanged => {
-            let is_reserving = step.config.get("max_bytes").and_then(Value::as_i64) > Some(0);
+            let is_reserving = StreamConfig::of(&step.config).max_bytes().is_some();
             step.consumer.is_some() || !(is_reserving || StreamConfig::of(&step.config).is_copy())
         }
     };

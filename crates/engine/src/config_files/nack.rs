@@ -10,8 +10,8 @@ use super::fields::convert_whole_numbers;
 use super::file::{ConfigFile, invalid, valid_name};
 
 use lifeboat_model::internal::config::{ConfigKind, mirror_mut, sources_mut};
-use lifeboat_model::internal::did_you_mean;
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::{RemovalRules, did_you_mean};
 
 type Config = Map<String, Value>;
 
@@ -185,7 +185,7 @@ impl Resource<'_> {
 
     fn stream(&self) -> Result<ConfigFile> {
         let mut config = self.fields(ConfigKind::Stream, &["name"])?;
-        if config.get("discard_new_per_subject") == Some(&json!(true)) {
+        if RemovalRules::of(&config).discards_new_per_subject {
             config.insert(String::from("discard"), json!("new"));
         }
         let defaults = json!({ "storage": "memory" });

@@ -11,7 +11,8 @@ use lifeboat_model::internal::config::{StreamConfig, stream_differences};
 use lifeboat_model::internal::effects::{StreamModel, Unknown};
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::{
-    SubjectPattern, count, filter_patterns, inactive_threshold, upstream_configs,
+    Eviction, RemovalRules, StoredAmount, SubjectPattern, count, filter_patterns,
+    inactive_threshold, upstream_configs,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -20,7 +21,7 @@ use time::OffsetDateTime;
 use super::error::Result;
 use super::read::Config;
 use super::timers::{HeaderSearch, Timer};
-use crate::backup::{BackupError, Eviction, StoredAmount};
+use crate::backup::BackupError;
 use crate::copies::is_same_link;
 use lifeboat_client::internal::{Connection, RequestError, StreamState};
 
@@ -191,7 +192,8 @@ impl Update {
     }
 
     fn causes_of_stream(&self, stored: StoredAmount) -> Vec<Cause> {
-        let evictions = Eviction::find_all(&self.before, &self.after, stored);
+        let [before, after] = [&self.before, &self.after].map(RemovalRules::of);
+        let evictions = Eviction::find_all(&before, &after, stored);
         let mut causes: Vec<_> = evictions.into_iter().map(Cause::Eviction).collect();
         for change in stream_differences(&self.after, &self.before) {
             if let Some(timer) = Timer::of_setting(&change.field)

@@ -7,8 +7,7 @@
 use std::pin::pin;
 
 use futures_util::TryStreamExt as _;
-use lifeboat_model::internal::Sequences;
-use lifeboat_model::internal::effects::exact_header;
+use lifeboat_model::internal::{Sequences, exact_header};
 
 use lifeboat_client::internal::{Connection, RequestError, StreamState, read_messages};
 

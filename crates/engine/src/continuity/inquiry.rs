@@ -189,7 +189,7 @@ impl<'a> Inquiry<'a> {
             return Err(Unread::Silent);
         }
         let time_of = |value: &Value| value.as_str().and_then(parse_time_ns);
-        let mut current = sight_stream(&info, stream.rules.max_payload);
+        let mut current = sight_stream(&info, stream.max_payload.unwrap_or(u64::MAX));
         // The list of sequences can have markers that a compaction has removed since, so their subjects still count.
         let subjects = response["state"]["num_subjects"].as_u64();
         current.counts.subjects = subjects

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::continuity::Sighting;
-use lifeboat_model::internal::effects::{Rollup, exact_header};
+use lifeboat_model::internal::effects::Rollup;
+use lifeboat_model::internal::{Sequences, exact_header};
 
 /// The first and the last of consecutive sequences, and the [digest](subject_digest) of their subject.
 pub(crate) type Run = [u64; 3];

@@ -9,11 +9,9 @@ use lifeboat_client::internal::{
     ConsumerInfo, ConsumerList, RESETS_CONSUMERS_SINCE, StreamInfo, StreamState, reader_of,
     receives_all,
 };
-use lifeboat_model::internal::continuity::{
-    Counts, CurrentPosition, Mark, Rules, Sighting, Worker,
-};
+use lifeboat_model::internal::continuity::{Counts, CurrentPosition, Mark, Sighting, Worker};
 use lifeboat_model::internal::{
-    Retention, RetentionPolicy, filter_subjects, parse_time_ns, starts_at_end,
+    RemovalRules, RetentionPolicy, filter_subjects, parse_time_ns, starts_at_end,
 };
 
 pub(crate) fn own_time_ns() -> Option<i64> {
@@ -38,15 +36,8 @@ pub fn concealed(name: &str) -> String {
 
 /// Points store the digest, so it must not change.
 pub(crate) fn digest_of_limits(config: &Map<String, Value>) -> String {
-    let limits = json!(Retention::from_config(config));
+    let limits = json!(RemovalRules::of(config).limits);
     sha256(limits.to_string().as_bytes())[..12].to_owned()
-}
-
-pub(crate) fn rules_of(info: &StreamInfo) -> Rules {
-    info.config
-        .as_object()
-        .map(Rules::from_config)
-        .unwrap_or_default()
 }
 
 pub(crate) fn first_time_ns(info: &StreamInfo) -> Option<i64> {
@@ -60,11 +51,9 @@ pub(crate) fn sight_stream(info: &StreamInfo, max_payload: u64) -> Sighting {
     Sighting {
         created_ns: info.created.as_deref().and_then(parse_time_ns),
         read_at_ns: own_time_ns(),
-        rules: Rules {
-            max_payload,
-            moves_creation_time: info.may_move_creation_times(),
-            ..rules_of(info)
-        },
+        rules: RemovalRules::of(&info.config),
+        max_payload: Some(max_payload),
+        moves_creation_time: info.may_move_creation_times(),
         limits_digest: info.config.as_object().map(digest_of_limits),
         counts: Counts {
             first_time_ns,

@@ -9,7 +9,7 @@ mod unreplaced;
 pub(crate) use inquiry::{Inquiry, Unread, Verdict, ask_about_history};
 pub use live::{concealed, is_same_consumer};
 pub(crate) use live::{
-    counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, rules_of, sight_consumer,
+    counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, sight_consumer,
     sight_stream, workers_of,
 };
 pub(crate) use unreplaced::Unreplaced;

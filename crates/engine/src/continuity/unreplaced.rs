@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::last_values::{LastValues, ends_history};
 use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 use lifeboat_model::internal::continuity::KeyChanges;
-use lifeboat_model::internal::{Retention, Sequences};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// The number of subjects after which the others are taken to lack values too, without requests.
 const CONFIRMED_SUBJECTS: usize = 16;
@@ -80,7 +80,7 @@ async fn lacks_successors(
     subject: &str,
 ) -> Result<bool, RequestError> {
     let (stream, config) = (info.name(), info.config.as_object());
-    let history = config.and_then(|config| Retention::from_config(config).per_subject);
+    let history = config.and_then(|config| RemovalRules::of(config).limits.per_subject);
     let Some(first) = connection.first_message(stream, subject).await? else {
         return Ok(true);
     };

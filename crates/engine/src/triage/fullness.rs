@@ -11,6 +11,7 @@ use super::stream::Stream;
 use crate::copies::StreamKey;
 use crate::survey::{Observation, SeenStream};
 use lifeboat_client::internal::StreamInfo;
+use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::finding::topics;
 
 /// The limit that a stream has reached.
@@ -31,17 +32,20 @@ impl fmt::Display for Limit {
 
 /// A stream is at its `max_bytes` if a message of its average size does not fit.
 fn find_reached_limit(info: &StreamInfo) -> Option<Limit> {
-    let (settings, state) = (info.settings(), info.state);
+    let rules = RemovalRules::of(&info.config);
+    let state = info.state;
     // A sealed stream is meant to take no messages.
-    if !settings.discards_new() || settings.is_sealed() {
+    if !rules.discards_new || info.settings().is_sealed() {
         return None;
     }
     let next_size = state.bytes.checked_div(state.messages)?;
-    let messages = settings
-        .max_messages()
+    let messages = rules
+        .stated_limits
+        .messages
         .filter(|limit| state.messages >= *limit);
-    let bytes = settings
-        .max_bytes()
+    let bytes = rules
+        .stated_limits
+        .bytes
         .filter(|limit| state.bytes.saturating_add(next_size) >= *limit);
     messages.map(Limit::Messages).or(bytes.map(Limit::Bytes))
 }

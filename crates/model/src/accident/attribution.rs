@@ -3,7 +3,7 @@
 use super::damage::Damage;
 use super::request::{Operation, Request};
 use super::{Accident, Figure};
-use crate::continuity::StreamKind;
+use crate::removal::StreamKind;
 
 /// Replaces an accident by the `requests` of its stream and its period that explain it.
 pub fn attribute(accident: Accident, requests: &[Request]) -> Vec<Accident> {

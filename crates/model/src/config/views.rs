@@ -104,19 +104,9 @@ impl<'a> StreamConfig<'a> {
         positive(self.field("num_replicas"))
     }
 
-    /// Returns `None` if there is no limit.
+    /// Returns the size that the stream reserves. `RemovalRules` says what happens at that size.
     pub fn max_bytes(self) -> Option<u64> {
         positive(self.field("max_bytes"))
-    }
-
-    /// Returns `None` if there is no limit.
-    pub fn max_messages(self) -> Option<u64> {
-        positive(self.field("max_msgs"))
-    }
-
-    /// Whether it rejects new messages at its limits, instead of evicting old ones.
-    pub fn discards_new(self) -> bool {
-        self.field("discard") == "new"
     }
 
     pub fn is_sealed(self) -> bool {
@@ -173,8 +163,12 @@ impl<'a> StreamConfig<'a> {
             && !exceeds("inactive_threshold")
     }
 
-    fn field(self, name: &str) -> &'a Value {
+    pub(crate) fn field(self, name: &str) -> &'a Value {
         field_of(self.0, name)
+    }
+
+    pub(crate) fn positive(self, name: &str) -> Option<u64> {
+        positive(self.field(name))
     }
 
     fn items(self, name: &str) -> &'a [Value] {

@@ -3,10 +3,10 @@
 //! The creation time is no identity: a wiped replica keeps it, and a restart can change it. The times of messages are.
 
 use super::limits::is_expiry_skew;
-use super::rules::Rules;
 use super::sighting::{LEADER_SKEW_NS, Mark, Sighting};
 use super::verdict::{Doubt, Parting, Relation};
 use crate::Sequences;
+use crate::removal::RemovalRules;
 
 pub fn relate(earlier: &Sighting, later: &Sighting) -> Relation {
     if let Some(parting) = find_other_history(earlier, later) {
@@ -29,7 +29,7 @@ pub fn relate(earlier: &Sighting, later: &Sighting) -> Relation {
         Relation::Unknown(Doubt::UnreadMessages)
     } else if !is_recreated(earlier, later) || may_have_caught_up(earlier, later) {
         Relation::Unknown(Doubt::NoCommonMessage)
-    } else if later.rules.moves_creation_time && can_replace_all(&later.rules) {
+    } else if later.moves_creation_time && can_replace_all(&later.rules) {
         Relation::Unknown(Doubt::CreationTime)
     } else {
         Relation::Parted(Parting::Recreated)
@@ -74,7 +74,7 @@ pub fn has_expired(earlier: &Sighting, later: &Sighting) -> bool {
 }
 
 /// Whether publishers alone can make a stream remove all of its earlier messages.
-fn can_replace_all(rules: &Rules) -> bool {
+fn can_replace_all(rules: &RemovalRules) -> bool {
     !rules.is_queue() && (rules.replaces_values() || rules.can_remove_oldest())
 }
 
@@ -98,7 +98,7 @@ fn count_returned(earlier: &Sighting, later: &Sighting) -> u64 {
         (None, Some(witness)) => witness.sequence < newest && newest <= earlier.last_dated(),
         (None, None) => false,
     };
-    if !lacks_newest || later.rules.is_queue() {
+    if !lacks_newest || later.rules.is_queue() || later.rules.unknown_setting.is_some() {
         return 0;
     }
     let mut returned: Sequences = later

@@ -1,10 +1,10 @@
 //! Accounts for what removes the oldest messages: `max_age`, `max_msgs`, `max_bytes`, and a rollup of all subjects.
 
-use super::rules::Rules;
 use super::sighting::{Counts, Mark};
 use super::span::Span;
 use super::verdict::{Doubt, Ledger};
 use crate::Sequences;
+use crate::removal::{RemovalRules, Retention};
 
 /// The clocks of servers, and the timers with which they expire messages, agree within this time.
 pub const EXPIRY_SKEW_NS: u64 = 5_000_000_000;
@@ -20,13 +20,13 @@ pub enum Fullness {
 }
 
 impl Fullness {
-    pub fn of(rules: &Rules, bytes: u64, messages: u64) -> Self {
-        let Some(limit) = rules.limits.bytes else {
+    pub fn of(limits: &Retention, max_payload: Option<u64>, bytes: u64, messages: u64) -> Self {
+        let Some(limit) = limits.bytes else {
             return Self::BelowLimit;
         };
         let room = limit.saturating_sub(bytes);
         let average = bytes.checked_div(messages).unwrap_or(0);
-        if room > rules.largest_message() {
+        if room > largest_message(max_payload) {
             Self::BelowLimit
         } else if room > average.saturating_mul(2) {
             Self::NearLimit
@@ -36,9 +36,14 @@ impl Fullness {
     }
 }
 
+/// Returns the most bytes that a message needs, with its subject and framing.
+fn largest_message(max_payload: Option<u64>) -> u64 {
+    max_payload.map_or(u64::MAX, |bytes| bytes.saturating_mul(2))
+}
+
 /// Whether two replicas begin at different messages only because each has its own timer. When `max_age` is raised, one
 /// replica keeps a few messages that another has just expired.
-pub fn is_expiry_skew(rules: &Rules, replica: &Counts, other: &Counts) -> bool {
+pub fn is_expiry_skew(rules: &RemovalRules, replica: &Counts, other: &Counts) -> bool {
     let has_expired_some = |counts: &Counts| counts.messages > 0 && counts.first_sequence > 1;
     let times = replica.first_time_ns.zip(other.first_time_ns);
     rules.is_replicated
@@ -106,7 +111,8 @@ impl Span<'_> {
     /// A message that neither sighting has can have had any size.
     fn may_be_full(&self) -> bool {
         let rules = &self.later.rules;
-        let largest = rules.largest_message();
+        let max_payload = self.later.max_payload;
+        let largest = largest_message(max_payload);
         let before = self.earlier.counts.bytes.unwrap_or(u64::MAX);
         let now = self.later.counts.bytes.unwrap_or(u64::MAX);
         let unseen = self.unseen().saturating_mul(largest);
@@ -124,7 +130,12 @@ impl Span<'_> {
         };
         let peak = before.saturating_add(added);
         rules.limits.bytes.is_some_and(|limit| peak >= limit)
-            && Fullness::of(rules, plausible, self.later.counts.messages) != Fullness::BelowLimit
+            && Fullness::of(
+                &rules.limits,
+                max_payload,
+                plausible,
+                self.later.counts.messages,
+            ) != Fullness::BelowLimit
     }
 
     fn may_be_rolled_up(&self) -> bool {
@@ -146,14 +157,16 @@ mod tests {
 
     #[test]
     fn room_for_one_large_message_is_near_the_limit() {
-        let mut rules = Rules {
-            max_payload: 1000,
-            ..Rules::default()
+        let fullness = |limit, bytes| {
+            let limits = Retention {
+                bytes: limit,
+                ..Retention::default()
+            };
+            Fullness::of(&limits, Some(1000), bytes, bytes / 10)
         };
-        assert_eq!(Fullness::of(&rules, 9990, 999), Fullness::BelowLimit);
-        rules.limits.bytes = Some(10_000);
-        assert_eq!(Fullness::of(&rules, 9990, 999), Fullness::Full);
-        assert_eq!(Fullness::of(&rules, 8500, 850), Fullness::NearLimit);
-        assert_eq!(Fullness::of(&rules, 5000, 500), Fullness::BelowLimit);
+        assert_eq!(fullness(None, 9990), Fullness::BelowLimit);
+        assert_eq!(fullness(Some(10_000), 9990), Fullness::Full);
+        assert_eq!(fullness(Some(10_000), 8500), Fullness::NearLimit);
+        assert_eq!(fullness(Some(10_000), 5000), Fullness::BelowLimit);
     }
 }

@@ -21,7 +21,6 @@ mod probes;
 mod recovery;
 mod remains;
 mod removals;
-mod rules;
 mod sighting;
 mod span;
 mod unread;
@@ -36,7 +35,6 @@ pub use probes::{Probe, wanted};
 pub use recovery::{count_gap_after, is_loss_undone};
 pub use remains::{Remains, relate_remains, relate_unordered};
 pub use removals::{count_new_gaps, explain};
-pub use rules::{Rules, StreamKind};
 pub use sighting::{
     Answers, CopyPosition, Counts, EarlierLimits, End, KeyChanges, Mark, Sighting, Worker,
 };

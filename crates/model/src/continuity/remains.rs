@@ -114,8 +114,11 @@ fn has_begun_again(own: &Sighting, other: &Sighting) -> bool {
 
 /// Each replica removes finished and expired messages at its own time, so those show nothing.
 fn count_returned(older: &Sighting, newer: &Sighting) -> u64 {
-    let depends_on_timing =
-        newer.rules.is_queue() || newer.rules.limits.age_ns.is_some() || newer.may_have_ttls;
+    let rules = &newer.rules;
+    let depends_on_timing = rules.is_queue()
+        || rules.limits.age_ns.is_some()
+        || newer.may_have_ttls
+        || rules.unknown_setting.is_some();
     let last = older.counts.last_sequence;
     match (&older.live, &newer.live) {
         (Some(before), Some(after)) if !depends_on_timing && last < newer.counts.last_sequence => {

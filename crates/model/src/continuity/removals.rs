@@ -67,7 +67,11 @@ fn explain_span(span: &Span<'_>) -> Ledger {
     ledger.add_doubt(Doubt::UnreadMessages, span.hidden());
     let rest = span.apply_limits(span.removed.clone(), &mut ledger);
     if span.has_transient_messages() {
-        ledger.add_doubt(Doubt::Transient, rest.len());
+        let doubt = match later.rules.unknown_setting {
+            Some(_) => Doubt::UnknownSetting,
+            None => Doubt::Transient,
+        };
+        ledger.add_doubt(doubt, rest.len());
     } else if later.rules.is_queue() {
         span.account_for_jobs(&rest, &mut ledger);
     } else if later.rules.replaces_values() {

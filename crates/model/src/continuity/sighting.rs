@@ -1,6 +1,6 @@
 //! A stream at one moment. A field that is not set was not read.
 
-use super::rules::Rules;
+use crate::removal::RemovalRules;
 use crate::{Retention, Sequences};
 
 /// By how much a new leader's clock can be behind, so that a later message is older.
@@ -124,7 +124,7 @@ pub struct Sighting {
     pub created_ns: Option<i64>,
     pub read_at_ns: Option<i64>,
     /// Only the rules of the later sighting are used, because restore points store just a digest of the limits.
-    pub rules: Rules,
+    pub rules: RemovalRules,
     pub limits_digest: Option<String>,
     pub limits: EarlierLimits,
     pub counts: Counts,
@@ -144,6 +144,10 @@ pub struct Sighting {
     pub workers: Option<Vec<Worker>>,
     /// Whether its server lets clients reset a consumer, which then counts its deliveries from zero.
     pub allows_resets: bool,
+    /// Its server's limit for the size of a message.
+    pub max_payload: Option<u64>,
+    /// Before 2.15, a server outside a cluster dates a stream anew after a restart, an update and another restart.
+    pub moves_creation_time: bool,
     pub answers: Answers,
 }
 

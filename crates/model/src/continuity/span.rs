@@ -1,6 +1,5 @@
 //! What has come and gone between two sightings.
 
-use super::rules::StreamKind;
 use super::sighting::{Sighting, Worker};
 use crate::Sequences;
 
@@ -52,7 +51,7 @@ impl<'a> Span<'a> {
         let rules = &self.later.rules;
         let has_ttls =
             rules.allows_ttls && (self.earlier.may_have_ttls || self.later.may_have_ttls);
-        has_ttls || rules.allows_schedules || rules.kind == StreamKind::Mqtt
+        has_ttls || rules.can_remove_any_message()
     }
 
     /// Returns the most earlier messages that the stream still has.

@@ -3,11 +3,11 @@
 //! A consumer without a filter needs one delivery for each message that it passes. If it has moved from sequence 100 to 400 with
 //! 100 deliveries, 200 messages were gone when it got there. Redeliveries only lower that figure.
 
-use super::rules::StreamKind;
 use super::sighting::{Sighting, Worker};
 use super::span::Span;
 use super::verdict::{Certainty, Deliveries, Unread};
 use crate::Sequences;
+use crate::removal::StreamKind;
 
 /// Counts the most deliveries of a consumer beyond one for each sequence that it has passed. A restore of jobs causes such, and so
 /// do redeliveries. Returns nothing if no consumer shows that.

@@ -4,11 +4,11 @@
 
 use std::cmp::Reverse;
 
-use super::rules::StreamKind;
 use super::sighting::KeyChanges;
 use super::span::Span;
 use super::verdict::{Doubt, Evidence, Ledger};
 use crate::Sequences;
+use crate::removal::StreamKind;
 
 /// The most objects that clients are taken to be deleting at the moment of a sighting.
 const MAX_HALF_DELETED: u64 = 3;

@@ -43,6 +43,8 @@ pub enum Doubt {
     ExpirySkew,
     /// The stream has a new creation time and none of its messages, on a server that changes that time at a restart.
     CreationTime,
+    /// The stream has a setting of a newer server, which can have removed any message.
+    UnknownSetting,
     /// A limit of age, number or size can have been reached.
     NearLimit,
     /// Consumers can have finished the jobs.
@@ -68,7 +70,8 @@ impl Doubt {
             | Self::EditedLimits
             | Self::UnseenDeletion
             | Self::ExpirySkew
-            | Self::CreationTime => false,
+            | Self::CreationTime
+            | Self::UnknownSetting => false,
             Self::NearLimit
             | Self::Jobs
             | Self::Transient

@@ -5,7 +5,7 @@
 
 use serde::Deserialize;
 
-use super::headers::exact_header;
+use crate::headers::exact_header;
 
 /// A message of a counter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! What a server reads of a message before it stores it.
 
 use super::Unknown;
-use super::headers::{Role, exact_header, lines, role_of};
+use crate::headers::{Role, exact_header, lines, role_of};
 
 /// The earlier messages that a message replaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,7 +15,6 @@
 mod counters;
 mod effect;
 mod envelope;
-mod headers;
 mod objects;
 mod present;
 mod replay;
@@ -26,7 +25,6 @@ mod tests;
 pub use counters::{CounterHistory, CounterLoss, LostTotal, Reading};
 pub use effect::{Effect, Reception, Rejection};
 pub use envelope::{Envelope, Rollup};
-pub use headers::{HeaderBlock, exact_header, is_deletion, publisher_id_of};
 pub use objects::{ObjectMeta, ObjectPart, split_object_subject};
 pub use present::{Amount, Held, Present, Removal};
 pub use replay::{Replaced, Replay};

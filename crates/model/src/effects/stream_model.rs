@@ -5,8 +5,8 @@ use serde_json::{Map, Value};
 use super::Unknown;
 use super::envelope::Envelope;
 use super::present::{Amount, Held};
-use crate::config::{ConfigKind, FieldType, RetentionPolicy, StreamConfig, is_empty};
-use crate::continuity::StreamKind;
+use crate::config::{RetentionPolicy, StreamConfig};
+use crate::removal::{RemovalRules, StreamKind};
 use crate::{RECORD_BYTES, SubjectPattern};
 
 /// What a stream in memory counts for a message, beside its subject, headers and payload.
@@ -15,50 +15,6 @@ const MEMORY_OVERHEAD: u64 = 16;
 const HEADER_LENGTH_BYTES: u64 = 4;
 /// The longest payload that a server writes for a total of 128 bits.
 const MAX_TOTAL_BYTES: u64 = 50;
-
-/// The settings that the model reads, and those that are known to remove no message. A new row in the table of fields is
-/// unknown until it is listed here.
-pub(super) const KNOWN_SETTINGS: [&str; 39] = [
-    "allow_atomic",
-    "allow_batched",
-    "allow_direct",
-    "allow_msg_counter",
-    "allow_msg_schedules",
-    "allow_msg_ttl",
-    "allow_rollup_hdrs",
-    "compression",
-    "consumer_limits",
-    "deny_delete",
-    "deny_purge",
-    "description",
-    "discard",
-    "discard_new_per_subject",
-    "duplicate_window",
-    "first_seq",
-    "max_age",
-    "max_bytes",
-    "max_consumers",
-    "max_msg_size",
-    "max_msgs",
-    "max_msgs_per_subject",
-    "metadata",
-    "mirror",
-    "mirror_direct",
-    "name",
-    "no_ack",
-    "num_replicas",
-    "persist_mode",
-    "placement",
-    "republish",
-    "retention",
-    "sealed",
-    "sources",
-    "storage",
-    "subject_delete_marker_ttl",
-    "subject_transform",
-    "subjects",
-    "template_owner",
-];
 
 /// What the messages of a stream are to its clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,10 +60,11 @@ impl StreamModel {
     /// # Errors
     /// If a setting that the model does not know is set, or a choice has an unknown value.
     pub fn of(config: &Map<String, Value>) -> Result<Self, Unknown> {
-        if let Some((name, _)) = config.iter().find(|(name, value)| is_unknown(name, value)) {
-            return Err(Unknown::Setting(name.clone()));
+        let rules = RemovalRules::of(config);
+        match &rules.unknown_setting {
+            Some(name) => Err(Unknown::Setting(name.clone())),
+            None => Ok(Self::read(config, &rules)),
         }
-        Ok(Self::read(config))
     }
 
     /// Returns a stream that removes messages only by these two rules.
@@ -115,37 +72,53 @@ impl StreamModel {
         Self {
             max_per_subject,
             allows_rollups,
-            ..Self::read(&Map::new())
+            ..Self::read(&Map::new(), &RemovalRules::default())
         }
     }
 
-    fn read(config: &Map<String, Value>) -> Self {
+    fn read(config: &Map<String, Value>, rules: &RemovalRules) -> Self {
+        let RemovalRules {
+            kind,
+            ref stated_limits,
+            discards_new,
+            discards_new_per_subject,
+            allows_rollups,
+            allows_ttls,
+            allows_schedules,
+            denies_purges,
+            first_sequence,
+            // These change nothing about the arrival of a message.
+            limits: _,
+            has_expiring_markers: _,
+            denies_deletions: _,
+            is_mirror: _,
+            is_replicated: _,
+            unknown_setting: _,
+        } = *rules;
         let view = StreamConfig::of(config);
-        let field = |name: &str| config.get(name).unwrap_or(&Value::Null);
-        let limit = |name: &str| field(name).as_u64().filter(|limit| *limit > 0);
-        let transform = field("subject_transform");
+        let transform = view.field("subject_transform");
         let transformed = transform["src"].as_str().filter(|text| !text.is_empty());
         Self {
-            meaning: meaning_of(config),
-            retention: view.retention(),
+            meaning: meaning_of(view, kind),
+            retention: stated_limits.policy,
             subjects: view.subjects().flat_map(str::parse).collect(),
             transformed: (transform.is_object())
                 .then(|| transformed.unwrap_or(">").parse().ok())
                 .flatten(),
-            max_messages: limit("max_msgs"),
-            max_bytes: view.max_bytes(),
-            max_per_subject: limit("max_msgs_per_subject"),
-            max_message_size: limit("max_msg_size"),
-            discards_new: field("discard") == "new",
-            discards_new_per_subject: field("discard_new_per_subject") == true,
-            allows_rollups: field("allow_rollup_hdrs") == true && field("deny_purge") != true,
-            allows_schedules: field("allow_msg_schedules") == true,
-            allows_ttls: field("allow_msg_ttl") == true,
-            is_sealed: field("sealed") == true,
+            max_messages: stated_limits.messages,
+            max_bytes: stated_limits.bytes,
+            max_per_subject: stated_limits.per_subject,
+            max_message_size: view.positive("max_msg_size"),
+            discards_new,
+            discards_new_per_subject,
+            allows_rollups: allows_rollups && !denies_purges,
+            allows_schedules,
+            allows_ttls,
+            is_sealed: view.is_sealed(),
             is_in_memory: view.is_in_memory(),
-            acknowledges: field("no_ack") != true,
-            duplicate_window_ns: limit("duplicate_window").unwrap_or(0),
-            first_sequence: limit("first_seq").unwrap_or(0),
+            acknowledges: view.field("no_ack") != true,
+            duplicate_window_ns: view.positive("duplicate_window").unwrap_or(0),
+            first_sequence: first_sequence.unwrap_or(0),
         }
     }
 
@@ -230,26 +203,12 @@ impl StreamModel {
     }
 }
 
-fn is_unknown(name: &str, value: &Value) -> bool {
-    if is_empty(value) {
-        return false;
-    }
-    let field_type = ConfigKind::Stream.field(name).map(|field| field.field_type);
-    if let Some(FieldType::Text(choices @ [_, ..])) = field_type
-        && !choices.iter().any(|choice| value == choice)
-    {
-        return true;
-    }
-    !KNOWN_SETTINGS.contains(&name)
-}
-
-fn meaning_of(config: &Map<String, Value>) -> Meaning {
-    let name = config.get("name").and_then(Value::as_str);
-    if config.get("allow_msg_counter") == Some(&Value::Bool(true)) {
+fn meaning_of(config: StreamConfig<'_>, kind: StreamKind) -> Meaning {
+    if config.field("allow_msg_counter") == true {
         return Meaning::Counters;
     }
-    match StreamKind::of(name.unwrap_or_default()) {
-        _ if StreamConfig::of(config).is_queue() => Meaning::Jobs,
+    match kind {
+        _ if config.is_queue() => Meaning::Jobs,
         StreamKind::KeyValue => Meaning::Keys,
         StreamKind::ObjectStore => Meaning::Objects,
         StreamKind::Plain | StreamKind::Mqtt => Meaning::Events,

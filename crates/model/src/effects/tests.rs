@@ -2,9 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::stream_model::KNOWN_SETTINGS;
 use super::*;
-use crate::config::ConfigKind;
+use crate::headers::HeaderBlock;
 
 fn model(mut config: Value) -> Result<StreamModel, Unknown> {
     config["subjects"] = json!(["a", "b"]);
@@ -37,13 +36,6 @@ fn removal(config: Value, message: &Envelope) -> Removal {
         other @ (Effect::Dropped(_) | Effect::Rejected(_) | Effect::Unknown(_)) => {
             panic!("{other:?}")
         }
-    }
-}
-
-#[test]
-fn every_field_of_the_table_is_known() {
-    for name in ConfigKind::Stream.field_names() {
-        assert!(KNOWN_SETTINGS.contains(&name), "what does {name} remove?");
     }
 }
 

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use lifeboat_client::internal::Announcement;
 use lifeboat_engine::internal::audit::concealed;
 use lifeboat_engine::internal::backup::Baseline;
-use lifeboat_model::internal::Retention;
 use lifeboat_model::internal::accident::{LoweredLimit, Operation, Request};
-use lifeboat_model::internal::continuity::StreamKind;
+use lifeboat_model::internal::{Retention, StreamKind};
 
 /// The most requests that are kept of one stream, and of all. The least harmful one makes room.
 const MAX_OF_STREAM: usize = 16;

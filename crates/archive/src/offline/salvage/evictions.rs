@@ -8,7 +8,7 @@ use crate::stats::subject_hash;
 use crate::{Archive, Result, Scan, StreamMeta, limits};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::effects::{Replay, Rollup, StreamModel};
-use lifeboat_model::internal::{Retention, Sequences};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// Returns the messages that a later one has replaced by its header `Nats-Rollup`, as the purge of a key does. Unless a
 /// source `is_exact`, deleted messages count too, and in a stream with one message per subject they need no header.
@@ -18,9 +18,9 @@ pub(super) fn replaced(
     meta: &StreamMeta,
     is_exact: bool,
 ) -> Result<Sequences> {
-    let allows_rollups =
-        (meta.config.get("allow_rollup_hdrs")).is_some_and(|allows| allows == true);
-    let keeps_one = Retention::from_config(&meta.config).per_subject == Some(1);
+    let rules = RemovalRules::of(&meta.config);
+    let allows_rollups = rules.allows_rollups;
+    let keeps_one = rules.limits.per_subject == Some(1);
     let mut known = live.clone();
     for survey in surveys.iter().filter(|_| !is_exact) {
         known |= &survey.present;
@@ -60,7 +60,7 @@ pub(super) fn possibly_evicted(
     meta: &StreamMeta,
 ) -> Result<Sequences> {
     let known = (surveys.iter()).fold(live.clone(), |all, one| all | (&one.present & &one.deleted));
-    if !Retention::from_config(&meta.config).evicts_messages() || known.len() == live.len() {
+    if !RemovalRules::of(&meta.config).limits.evicts_messages() || known.len() == live.len() {
         return Ok(Sequences::new());
     }
     Ok(live - within_limits(&merged(surveys, &known), known, meta, None)?)

@@ -12,9 +12,9 @@ use super::survey::Survey;
 use crate::resync::Stamp;
 use crate::{Message, Result, VisitStop};
 use lifeboat_model::internal::continuity::{
-    Counts, End, Mark, Parting, Relation, Remains, Rules, Sighting, relate_remains,
+    Counts, End, Mark, Parting, Relation, Remains, Sighting, relate_remains,
 };
-use lifeboat_model::internal::{Sequences, parse_time_ns, time_text};
+use lifeboat_model::internal::{RemovalRules, Sequences, parse_time_ns, time_text};
 
 /// Two sources by their numbers, the lower one first.
 type Pair = (usize, usize);
@@ -276,7 +276,7 @@ fn remains_of(survey: &Survey) -> Remains {
     let is_whole = survey.is_exact && !survey.is_damaged() && survey.source.earlier.is_none();
     let sighting = Sighting {
         created_ns: created_ns(survey),
-        rules: config.map(Rules::from_config).unwrap_or_default(),
+        rules: config.map(RemovalRules::of).unwrap_or_default(),
         counts: Counts {
             messages: survey.present.len(),
             first_sequence: live.min().unwrap_or(u64::MAX),

@@ -15,7 +15,6 @@ mod consumers;
 mod discover;
 mod evictions;
 mod forks;
-mod gaps;
 mod merge;
 mod options;
 mod plan;

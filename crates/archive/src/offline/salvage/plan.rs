@@ -10,7 +10,7 @@ use super::ranges::Ranges;
 use super::report::LostRange;
 use super::survey::Survey;
 use crate::{Archive, ArchiveError, MessageTotals, Result, StreamMeta};
-use lifeboat_model::internal::{Retention, Sequences, time_text};
+use lifeboat_model::internal::{RemovalRules, Retention, Sequences, time_text};
 
 /// The messages to save.
 pub(super) struct Plan {
@@ -61,10 +61,8 @@ fn is_exact(surveys: &[Survey]) -> bool {
 }
 
 fn is_append_only(meta: &StreamMeta) -> bool {
-    let is_set = |field: &str| meta.config.get(field).is_some_and(|value| value == true);
-    is_set("deny_delete")
-        && is_set("deny_purge")
-        && !Retention::from_config(&meta.config).removes_messages()
+    let rules = RemovalRules::of(&meta.config);
+    rules.denies_deletions && rules.denies_purges && !rules.can_remove_plain_messages()
 }
 
 /// Returns the messages that the newest sources lack, where a removed block looks like a lost one.
@@ -167,7 +165,7 @@ impl Plan {
             is_exact: is_exact(surveys),
         };
         plan.measure()?;
-        let retention = Retention::from_config(&meta.config);
+        let retention = RemovalRules::of(&meta.config).limits;
         if plan.has_evicted_all_before(&retention, last_time_ns) {
             let first = plan.live.min();
             // A size limit allows only an estimate, which must not excuse visible damage.

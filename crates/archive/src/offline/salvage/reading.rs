@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::super::manifest::SalvageRecord;
 use super::super::rewrite_source::is_mirror;
-use super::gaps::removes_only_oldest;
 use super::ranges::Ranges;
 use super::set_back::SetBack;
 use super::source::Source;
@@ -19,7 +18,7 @@ use crate::{
     ArchiveFormat, Defect, DefectKind, Expiry, Message, ReadCallback, Result, StreamState,
     VisitResult,
 };
-use lifeboat_model::internal::parse_time_ns;
+use lifeboat_model::internal::{RemovalRules, parse_time_ns};
 
 pub(super) fn survey(source: Source, on_read: Option<&ReadCallback>) -> Result<Survey> {
     let named = source
@@ -308,10 +307,11 @@ impl Reading {
             .collect();
         // A server that starts on a damaged block drops its rest, and writes an index without it.
         let meta = survey.meta.as_ref().filter(|_| survey.source.is_store);
-        let expected = match meta.is_some_and(|meta| removes_only_oldest(&meta.config)) {
-            true => Ranges::of(index.first_sequence, u64::MAX),
-            false => listed.with_all_after(index.last_sequence),
-        };
+        let expected =
+            match meta.is_some_and(|meta| !RemovalRules::of(&meta.config).can_make_gaps()) {
+                true => Ranges::of(index.first_sequence, u64::MAX),
+                false => listed.with_all_after(index.last_sequence),
+            };
         survey.suspect = survey.suspect.intersection(&expected);
         // The stream can have removed blocks since an older index, but not its last one.
         let newest = self.blocks.keys().next_back().copied().unwrap_or(0);

@@ -12,9 +12,7 @@ use serde_json::{Map, Value};
 use super::survey::Survey;
 use crate::Consumer;
 use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
-use lifeboat_model::internal::{
-    Retention, RetentionPolicy, SubjectPattern, filter_subjects, parse_time_ns,
-};
+use lifeboat_model::internal::{SubjectPattern, filter_subjects, parse_time_ns};
 
 /// A consumer, and the sources that have it.
 pub(super) struct Candidate<'a> {
@@ -55,7 +53,7 @@ pub(super) fn find_retired<'a>(
     stream: &Map<String, Value>,
 ) -> BTreeMap<&'a str, Retirement<'a>> {
     candidates.sort_by_cached_key(|candidate| Reverse(candidate.last_seen(surveys)));
-    let is_work_queue = Retention::from_config(stream).policy == RetentionPolicy::WorkQueue;
+    let is_work_queue = StreamConfig::of(stream).is_work_queue();
     let limit = stream.get("max_consumers").and_then(Value::as_u64);
     let limit = limit.filter(|limit| *limit > 0).unwrap_or(u64::MAX);
     let mut kept = Vec::<&Candidate<'a>>::new();

@@ -29,7 +29,7 @@ use crate::block_archive::MAX_RECORD_BYTES;
 use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::topics;
-use lifeboat_model::internal::{Origin, Retention, Sequences, count, time_text};
+use lifeboat_model::internal::{Origin, RemovalRules, Sequences, count, time_text};
 
 /// The lost ranges that get a sentence of their own.
 const DESCRIBED_RANGES: usize = 100;
@@ -75,7 +75,7 @@ pub(super) fn salvage_stream(
     let mut consumers = Consumers::of(&newest, &meta.config);
     let consumed = Consumed {
         reached: consumers.reached,
-        completed: consumers.completed(&Retention::from_config(&meta.config)),
+        completed: consumers.completed(&RemovalRules::of(&meta.config).limits),
     };
     let mut plan = Plan::new(&surveys, meta, config.is_newest(), consumed)?;
     if is_mirror(&meta.config) && !plan.live.is_empty() {

@@ -10,7 +10,7 @@ use crate::checker::{
 };
 use crate::history::{Event, LossScope, TimedEvent};
 use crate::model::StreamSource;
-use lifeboat_model::internal::{Digest, Retention};
+use lifeboat_model::internal::{Digest, RemovalRules};
 
 /// The history of an application `a` and a stream `S`.
 struct Run(Vec<TimedEvent>);
@@ -134,7 +134,7 @@ fn rules(lost: LossScope, config: &Value) -> Rules {
     let stream = StreamRules {
         replicas: 1,
         consumers: Vec::new(),
-        retention: Retention::from_config(&config.as_object().cloned().unwrap_or_default()),
+        retention: RemovalRules::of(&config.as_object().cloned().unwrap_or_default()).limits,
         source: StreamSource::Publishers,
     };
     Rules {

@@ -8,7 +8,7 @@ use crate::checker::finding::FindingKind;
 use crate::checker::index::AckedMessage;
 use crate::checker::state::{Consumer, END, Fate, StreamCheck};
 use crate::history::Lookup;
-use lifeboat_model::internal::{Retention, RetentionPolicy, count};
+use lifeboat_model::internal::{RemovalRules, RetentionPolicy, count};
 
 impl<'a> StreamCheck<'a> {
     pub(super) fn check_completed_jobs(&self, out: &mut Subject<'_>) {
@@ -62,7 +62,7 @@ impl<'a> StreamCheck<'a> {
         let Some(replica) = self.replicas.values().next() else {
             return;
         };
-        let limits = Retention::from_config(config);
+        let limits = RemovalRules::of(config).limits;
         let stored = replica.messages.len() as u64;
         if let Some(limit) = limits.messages.filter(|limit| stored > *limit) {
             let text = format!(

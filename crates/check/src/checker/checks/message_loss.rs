@@ -7,7 +7,7 @@ use crate::checker::draft::Subject;
 use crate::checker::finding::FindingKind;
 use crate::checker::finding::FindingKind::Unexpected;
 use crate::checker::index::{AckedMessage, Client, Key, StreamIndex};
-use crate::checker::state::{Doubt, ExpectedState, Fate, Loss, StreamCheck, loss_kinds};
+use crate::checker::state::{CopyFate, Doubt, ExpectedState, Fate, Loss, StreamCheck, loss_kinds};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::count;
 
@@ -58,6 +58,18 @@ impl<'a> StreamCheck<'a> {
             out.not_checked(&format!(
                 "servers reported that it lacked {messages} before anything had removed them; finish the drill before you clean up"
             ));
+        }
+        if let Some(setting) = &self.state.unknown_setting {
+            let copies = self.copies().filter(|copy| copy.fate == CopyFate::Unknown);
+            let mut messages: Vec<_> = copies.map(|copy| copy.original).collect();
+            messages
+                .extend(self.messages_with(|fate| fate == Fate::Unknown(Doubt::UnknownSetting)));
+            if !messages.is_empty() {
+                out.not_checked(&format!(
+                    "no replica stores {}, but the effect of the setting {setting} is unknown",
+                    describe(ACKED, &messages)
+                ));
+            }
         }
     }
 

@@ -241,11 +241,15 @@ impl<'a> StreamCheck<'a> {
         let copies = self
             .copies()
             .filter(|copy| lost.contains_key(&copy.original.key));
-        let kept = BTreeMap::from_iter(
-            copies.map(|copy| (copy.original.key, copy.fate != CopyFate::Removed)),
-        );
+        let kept = BTreeMap::from_iter(copies.map(|copy| {
+            (
+                copy.original.key,
+                !matches!(copy.fate, CopyFate::Removed | CopyFate::Unknown),
+            )
+        }));
         // Without an acknowledgement, the age of a message and its place in the upstream are unknown.
-        let keeps_all = !self.stream_rules.retention.removes_messages();
+        let keeps_all =
+            !self.stream_rules.retention.removes_messages() && self.state.unknown_setting.is_none();
         lost.retain(|key, _| {
             let is_kept = || {
                 keeps_all && matches!(key, Key::Id(id) if !stream.clients.purged.contains_key(id))

@@ -70,7 +70,7 @@ impl<'a> StreamCheck<'a> {
             self.state.lives.state(message) != ExpectedState::Stored
                 || matches!(
                     self.fate(message),
-                    Fate::Lost(_) | Fate::Unknown(Doubt::MajorityUnread)
+                    Fate::Lost(_) | Fate::Unknown(Doubt::MajorityUnread | Doubt::UnknownSetting)
                 )
         };
         messages.into_iter().any(is_lost) || messages.into_iter().all(is_stored)

@@ -15,7 +15,7 @@ use super::settings::SettingsIndex;
 use super::timeline::Timeline;
 use crate::history::{AckOutcome, AppEvent, Presence, PublishOutcome};
 use crate::model::{Routing, StreamId};
-use lifeboat_model::internal::{ConsumerPosition, Digest, Fingerprint};
+use lifeboat_model::internal::{ConsumerPosition, Digest, Fingerprint, RemovalRules};
 
 /// The events of one stream.
 #[derive(Debug, Default)]
@@ -152,8 +152,8 @@ impl<'a> StreamIndex<'a> {
 
     /// Whether the server marks expired messages, and raises shorter TTLs to that of its markers.
     pub(crate) fn has_markers(&self) -> bool {
-        let ttl = |config: &Config| config.get("subject_delete_marker_ttl")?.as_u64();
-        self.config().is_none_or(|config| ttl(config) > Some(0))
+        self.config()
+            .is_none_or(|config| RemovalRules::of(config).has_expiring_markers)
     }
 
     pub(super) fn set_routing(&mut self, config: &Config) {

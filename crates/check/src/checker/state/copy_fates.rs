@@ -86,6 +86,8 @@ impl<'a> Holdings<'a> {
             || subjects.iter().any(is_removed)
         {
             CopyFate::Removed
+        } else if copy.state.unknown_setting.is_some() {
+            CopyFate::Unknown
         } else {
             CopyFate::Lacking
         }

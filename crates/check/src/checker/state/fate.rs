@@ -63,6 +63,15 @@ impl<'a> StreamCheck<'a> {
 
     /// The fate of an absent message that no confirmed request has deleted.
     fn fate_if_absent(&self, message: &AckedMessage<'a>) -> Fate {
+        let fate = self.fate_by_known_settings(message);
+        if fate.is_loss() && self.state.unknown_setting.is_some() {
+            Fate::Unknown(Doubt::UnknownSetting)
+        } else {
+            fate
+        }
+    }
+
+    fn fate_by_known_settings(&self, message: &AckedMessage<'a>) -> Fate {
         let restart = self.state.lives.restart_after(message);
         let last_moment = restart.map_or_else(|| self.end(), Moment::from);
         let Some(mut reason) = self.removal_at(message, last_moment) else {

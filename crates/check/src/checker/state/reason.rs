@@ -29,6 +29,8 @@ pub(crate) enum Doubt {
     MajorityUnread,
     /// Like [`Loss::BeforeRemoval`], but the report can have come from a new leader that was still behind.
     ReportedAbsent,
+    /// The stream has a setting of a newer server, which can have removed the message.
+    UnknownSetting,
 }
 
 /// What has become of a message in a mirror, or in a stream with sources.
@@ -41,6 +43,8 @@ pub(crate) enum CopyFate {
     Removed,
     /// Nothing shows that the message was ever copied.
     Lacking,
+    /// See [`Doubt::UnknownSetting`].
+    Unknown,
     /// The message was copied, and no stream has it any more.
     Lost,
 }

@@ -6,7 +6,7 @@ use super::moments::Moment;
 use super::reason::Reason;
 use super::stream::StreamCheck;
 use crate::checker::index::AckedMessage;
-use lifeboat_model::internal::{Retention, RetentionPolicy};
+use lifeboat_model::internal::{Limit, Retention, RetentionPolicy};
 
 /// A message as one stream holds it. A copy can have another sequence and subject than the original.
 #[derive(Debug, Clone, Copy)]
@@ -74,20 +74,12 @@ impl<'a> StreamCheck<'a> {
 
 /// Returns a setting by which one stream removes messages that another one keeps.
 pub(crate) fn stricter_setting(strict: &Retention, lenient: &Retention) -> Option<&'static str> {
-    let is_lower =
-        |low: Option<u64>, high: Option<u64>| low.unwrap_or(u64::MAX) < high.unwrap_or(u64::MAX);
     let is_queue = |retention: &Retention| retention.policy != RetentionPolicy::Limits;
-    let settings = [
-        ("retention", is_queue(strict) && !is_queue(lenient)),
-        ("max_age", is_lower(strict.age_ns, lenient.age_ns)),
-        ("max_msgs", is_lower(strict.messages, lenient.messages)),
-        ("max_bytes", is_lower(strict.bytes, lenient.bytes)),
-        (
-            "max_msgs_per_subject",
-            is_lower(strict.per_subject, lenient.per_subject),
-        ),
-    ];
-    settings
-        .into_iter()
-        .find_map(|(name, is_stricter)| is_stricter.then_some(name))
+    if is_queue(strict) && !is_queue(lenient) {
+        return Some("retention");
+    }
+    let mut limits = [Limit::Age, Limit::Messages, Limit::Bytes, Limit::PerSubject].into_iter();
+    limits
+        .find(|limit| strict.is_lower(*limit, lenient))
+        .map(Limit::field)
 }

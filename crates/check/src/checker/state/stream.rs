@@ -13,9 +13,7 @@ use crate::checker::index::{
 use crate::checker::rules::{Rules, StreamRules};
 use crate::model::{StreamId, StreamSource};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{
-    Digest, Fingerprint, Retention, RetentionPolicy, upstream_configs, upstreams,
-};
+use lifeboat_model::internal::{Digest, Fingerprint, RemovalRules, upstream_configs, upstreams};
 
 /// The streams that a scenario declares, and those that its applications use.
 pub struct Model<'a> {
@@ -40,6 +38,8 @@ pub(crate) struct StreamState<'a> {
     pub(crate) unrecorded: u64,
     /// How far the clock of its servers is ahead: they can run on another machine.
     pub(crate) clock_ns: i64,
+    /// A setting of a newer server, which can have removed any message.
+    pub(crate) unknown_setting: Option<String>,
     pub(crate) lives: Lives,
     pub(crate) consumers: BTreeMap<&'a str, Consumer<'a>>,
     /// See [`StreamCheck::highest_saved_sequence`].
@@ -148,6 +148,9 @@ impl<'a> Model<'a> {
         let clock_ns = delays.min().unwrap_or(0).max(0);
         StreamState {
             clock_ns,
+            unknown_setting: stream
+                .config()
+                .and_then(|config| RemovalRules::of(config).unknown_setting),
             unrecorded: unrecorded.len() as u64,
             consumers: consumers_of(
                 index,
@@ -198,7 +201,7 @@ fn rules_of_app_stream(index: &HistoryIndex<'_>, stream: &StreamIndex<'_>) -> Op
     is_used.then(|| StreamRules {
         replicas: (replicas.and_then(|count| count.try_into().ok())).unwrap_or(1),
         consumers: Vec::new(),
-        retention: config.map(Retention::from_config).unwrap_or_default(),
+        retention: config.map(RemovalRules::of).unwrap_or_default().limits,
         source: match config.filter(|config| is_copy(config)) {
             Some(config) => {
                 copied_source(index, stream, config).unwrap_or(StreamSource::Sources(Vec::new()))
@@ -228,9 +231,7 @@ fn copied_source(
             .streams
             .get(name.as_str())
             .and_then(StreamIndex::config);
-        config.is_some_and(|one| {
-            !is_copy(one) && Retention::from_config(one).policy == RetentionPolicy::Limits
-        })
+        config.is_some_and(|one| !is_copy(one) && !StreamConfig::of(one).is_queue())
     };
     if starts_later || !stream.settings.routing.is_supported() || !names.iter().all(keeps_originals)
     {

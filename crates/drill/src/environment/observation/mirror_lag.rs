@@ -10,7 +10,7 @@ use crate::environment::workload::connect;
 use crate::model::Routing;
 use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, RequestError};
-use lifeboat_model::internal::{Retention, StoredMessage, upstreams};
+use lifeboat_model::internal::{RemovalRules, StoredMessage, upstreams};
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,
 /// must have its last messages as well.
@@ -103,7 +103,7 @@ pub(crate) async fn has_copied_all(
         connection,
         name,
         upstreams: upstreams(config).count(),
-        removes_messages: Retention::from_config(config).removes_messages(),
+        removes_messages: RemovalRules::of(config).can_remove_plain_messages(),
     };
     let has_only_copies = Routing::of(config).is_identity() && !config.contains_key("subjects");
     for upstream in upstreams(config) {

@@ -7,7 +7,7 @@ use super::{StreamSpec, as_usize, example_subject, subjects_of};
 use crate::model::{Routing, StreamSource};
 use crate::spec::stream_expect::StreamExpectation;
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{Retention, upstreams};
+use lifeboat_model::internal::{RemovalRules, upstreams};
 
 impl StreamSpec {
     pub(crate) fn of_client(name: &str, config: &Map<String, Value>) -> Self {
@@ -38,7 +38,7 @@ impl StreamSpec {
             nodes: Vec::new(),
             replicas: as_usize(StreamConfig::of(config).replicas()),
             expected_replicas: None,
-            retention: Retention::from_config(config),
+            retention: RemovalRules::of(config).limits,
             in_memory: StreamConfig::of(config).is_in_memory(),
             config: config.clone(),
             expect: StreamExpectation::default(),

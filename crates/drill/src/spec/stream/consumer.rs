@@ -9,7 +9,7 @@ use crate::spec::definitions::DefinedStream;
 use crate::spec::stream_config::Config;
 use lifeboat_engine::internal::config_files::consumer_field;
 use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
-use lifeboat_model::internal::{Retention, RetentionPolicy, SubjectPattern};
+use lifeboat_model::internal::{RetentionPolicy, SubjectPattern};
 
 /// Fields on which the client of the workload or the checkers rely for the whole drill.
 const FIXED: [&str; 10] = [
@@ -207,7 +207,7 @@ impl StreamSpec {
     }
 
     fn policy(&self) -> RetentionPolicy {
-        Retention::from_config(&self.config).policy
+        StreamConfig::of(&self.config).retention()
     }
 
     fn initial_replicas(&self) -> u64 {

@@ -13,7 +13,7 @@ use crate::spec::at::{At, Result};
 use crate::spec::cluster::ClusterSpec;
 use crate::spec::definitions::{Definitions, Paths};
 use lifeboat_model::internal::config::{StreamConfig, links_mut};
-use lifeboat_model::internal::{group_upstreams_first, upstreams};
+use lifeboat_model::internal::{RemovalRules, group_upstreams_first, upstreams};
 
 type Config = Map<String, Value>;
 
@@ -118,7 +118,7 @@ impl StreamSpec {
 
     /// Whether it reserves more than the servers of a drill may have.
     pub(crate) fn reserves_storage(&self) -> bool {
-        self.details.is_defined && limit(&self.config, "max_bytes").is_some()
+        self.details.is_defined && StreamConfig::of(&self.config).max_bytes().is_some()
     }
 
     /// Leaves the stream to other clients: it is only created and compared.
@@ -138,7 +138,7 @@ impl StreamSpec {
     /// Why the checkers cannot judge its messages, as far as its own configuration shows.
     pub(super) fn obstacle(&self, relations: &Relations<'_>) -> Option<String> {
         let (config, is_published) = (&self.config, self.source.is_published());
-        let is_consumed = StreamConfig::of(config).is_queue();
+        let rules = RemovalRules::of(config);
         let is_copied = relations.upstreams.contains(self.name.as_str());
         let reason = if is_published && is_set(config, "no_ack") {
             "it acknowledges no message (no_ack)"
@@ -150,13 +150,13 @@ impl StreamSpec {
             "only servers publish to its subjects"
         } else if is_set(config, "allow_msg_counter") {
             "it stores counters"
-        } else if is_set(config, "discard_new_per_subject") {
+        } else if rules.discards_new_per_subject {
             "it rejects further messages of a subject (discard_new_per_subject)"
-        } else if self.source == StreamSource::Objects && limit(config, "max_age").is_some() {
+        } else if self.source == StreamSource::Objects && rules.limits.age_ns.is_some() {
             "its objects expire"
         } else if self.details.max_payload == Some(0) {
             "max_msg_size leaves no room for the headers of the workload"
-        } else if is_consumed
+        } else if rules.is_queue()
             && self.all_consumers().next().is_none()
             && (is_copied || StreamConfig::of(config).is_interest())
         {

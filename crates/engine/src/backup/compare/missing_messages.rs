@@ -12,7 +12,7 @@ use crate::backup::restore_job::RestoreJob;
 use crate::continuity::own_time_ns;
 use lifeboat_archive::internal::{Expiry, Message};
 use lifeboat_client::internal::read_messages;
-use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness, Rules};
+use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness};
 use lifeboat_model::internal::{Sequences, count};
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
@@ -82,7 +82,7 @@ impl MissingMessages {
         if missing.is_empty() {
             return Ok(explained);
         }
-        let rules = RemovalRules::fetch(job).await?;
+        let rules = Circumstances::fetch(job).await?;
         if let Some(limit) = job.plan.limit_per_subject() {
             let superseded = find_superseded(job.backup, missing.clone(), limit).await?;
             explained.evicted = superseded.len();
@@ -128,6 +128,8 @@ impl MissingMessages {
             .all(|sequence| near_limit.contains(*sequence))
         {
             Some(Doubt::Evicted)
+        } else if job.plan.rules().unknown_setting.is_some() {
+            Some(Doubt::UnknownSetting)
         } else {
             may_be_deleted.then_some(Doubt::Deleted)
         };
@@ -148,6 +150,7 @@ impl MissingMessages {
 enum Doubt {
     Evicted,
     Deleted,
+    UnknownSetting,
 }
 
 impl Doubt {
@@ -155,6 +158,9 @@ impl Doubt {
         match self {
             Self::Evicted => "`max_bytes` may have evicted them",
             Self::Deleted => "clients may have deleted them",
+            Self::UnknownSetting => {
+                "a setting that this version of Lifeboat does not know may have removed them"
+            }
         }
     }
 }
@@ -196,7 +202,7 @@ async fn check_stored(
 }
 
 /// The rules and the state by which the server may have removed messages.
-struct RemovalRules {
+struct Circumstances {
     /// The current time plus the tolerance, in nanoseconds since 1970.
     now_ns: i64,
     /// Whether the server sends scheduled messages and then removes them.
@@ -216,14 +222,11 @@ struct RemovalRules {
     may_be_deleted: bool,
 }
 
-impl RemovalRules {
+impl Circumstances {
     async fn fetch(job: &RestoreJob<'_>) -> Result<Self> {
         let (connection, plan) = (job.connection, job.plan);
         let failed = |error| BackupError::comparison_incomplete(&plan.stream, &error);
-        let rules = Rules {
-            max_payload: connection.max_payload() as u64,
-            ..Rules::from_config(&plan.config)
-        };
+        let rules = plan.rules();
         let retention = &rules.limits;
         let consumers = connection.list_consumers(&plan.stream).await;
         let consumers = consumers.map_err(failed)?;
@@ -231,7 +234,12 @@ impl RemovalRules {
         let state = info.state;
         let newer = state.last_seq.saturating_sub(job.backup.last_sequence());
         let reaches = |limit: Option<u64>, stored: u64| limit.is_some_and(|limit| stored >= limit);
-        let fullness = Fullness::of(&rules, state.bytes, state.messages);
+        let fullness = Fullness::of(
+            retention,
+            Some(connection.max_payload() as u64),
+            state.bytes,
+            state.messages,
+        );
         let is_full_of_bytes = fullness == Fullness::Full;
         Ok(Self {
             now_ns: own_time_ns()

@@ -13,9 +13,8 @@ use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName, filters_of, map
 use lifeboat_archive::internal::offline::MessageFilter;
 use lifeboat_archive::internal::{Expiry, Message, Result};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::continuity::Rules;
 use lifeboat_model::internal::effects::{Meaning, StreamModel};
-use lifeboat_model::internal::{Sequences, parse_time_ns};
+use lifeboat_model::internal::{RemovalRules, Sequences, parse_time_ns};
 
 /// A mirror, or one source of a stream.
 #[derive(Debug, Clone)]
@@ -73,7 +72,7 @@ impl CopyLink {
                 selection: selection_of(link),
                 keeps_subjects: !has_transform && !changes_subjects(link),
                 keeps_everything: !has_limits,
-                allows_rollups: Rules::from_config(config).allows_rollups,
+                allows_rollups: RemovalRules::of(config).allows_rollups,
             })
         });
         links.collect()

@@ -9,8 +9,8 @@ use crate::backup::undo::content::Content;
 use crate::backup::undo::{MessageId, digest, original_time_ns};
 use crate::copies::SourcePosition;
 use lifeboat_archive::internal::{Message, Result, VisitStop};
-use lifeboat_model::internal::Sequences;
-use lifeboat_model::internal::effects::{Meaning, StreamModel, publisher_id_of};
+use lifeboat_model::internal::effects::{Meaning, StreamModel};
+use lifeboat_model::internal::{Sequences, publisher_id_of};
 
 /// The number of messages of the backup that are read in advance.
 const STAMPS_AHEAD: usize = 4096;

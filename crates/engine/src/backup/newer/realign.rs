@@ -7,8 +7,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::undo::content::Content;
 use crate::copies::SOURCE_HEADER;
 use lifeboat_archive::internal::{ConsumerState, Message, Supplement};
-use lifeboat_model::internal::Sequences;
-use lifeboat_model::internal::effects::HeaderBlock;
+use lifeboat_model::internal::{HeaderBlock, Sequences};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RealignmentReport {

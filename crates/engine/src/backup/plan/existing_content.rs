@@ -1,9 +1,8 @@
 //! Shows whether an existing stream can stand in for its backup. A lost stream returns empty, or a service creates it again,
 //! so its name proves nothing.
 
-use lifeboat_archive::internal::Expiry;
 use lifeboat_archive::internal::offline::BackupFiles;
-use lifeboat_model::internal::{Retention, RetentionPolicy, copy_configs, count, parse_time_ns};
+use lifeboat_model::internal::{RemovalRules, copy_configs, count, parse_time_ns};
 
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::first_time_ns;
@@ -53,8 +52,7 @@ impl ExistingContent {
         let config = stream.config.as_object().cloned().unwrap_or_default();
         let is_behind = stream.state.last_seq < saved.last_sequence;
         // A queue whose workers have finished is empty too, but keeps its last sequence.
-        let can_drain = Retention::from_config(&config).policy != RetentionPolicy::Limits
-            || Expiry::from_config(&config).is_set();
+        let can_drain = RemovalRules::of(&config).can_drain();
         let can_catch_up = copy_configs(&config).next().is_some();
         let reuses_sequence = stream.state.first_seq <= saved.last_sequence
             && saved

@@ -8,8 +8,8 @@ use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;
 use crate::continuity::own_time_ns;
 use lifeboat_archive::internal::Expiry;
+use lifeboat_model::internal::count;
 use lifeboat_model::internal::finding::topics;
-use lifeboat_model::internal::{Retention, count};
 
 impl RestorePlan {
     /// Returns the number of messages that have not expired.
@@ -19,7 +19,7 @@ impl RestorePlan {
 
     /// Reads the archive only if its oldest message has expired, or if messages can have their own time to live.
     pub(super) async fn count_expired(&mut self, backup: &StreamBackup) -> Result<()> {
-        let max_age_ns = Retention::from_config(&self.config).age_ns;
+        let max_age_ns = self.rules().limits.age_ns;
         let has_old_messages = max_age_ns.is_some_and(|max_age_ns| max_age_ns <= backup.age_ns());
         if self.messages == 0 || !(has_old_messages || self.allows_ttls()) {
             return Ok(());

@@ -13,7 +13,7 @@ use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::newer::{Merge, MergeReport, MergeRequest, Merged};
 use crate::backup::options::KeepNewer;
-use crate::backup::overrides::{Overrides, StoredAmount, eviction_obstacles};
+use crate::backup::overrides::{Overrides, eviction_obstacles};
 use crate::backup::preservation::{Removal, UpstreamState};
 use crate::backup::restore_marker::has_marker;
 use crate::backup::stream_backup::StreamBackup;
@@ -24,7 +24,7 @@ use lifeboat_archive::internal::offline::{BackupFiles, Staging};
 use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Findings, topics};
-use lifeboat_model::internal::stream_differences;
+use lifeboat_model::internal::{StoredAmount, stream_differences};
 
 /// A plan reads the existing stream to predict the merge, unless the stream is larger than this.
 const MAX_FORECAST_BYTES: u64 = 256 << 20;

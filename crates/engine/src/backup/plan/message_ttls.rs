@@ -7,9 +7,8 @@
 use std::time::Duration;
 
 use lifeboat_archive::internal::{ArchiveFormat, Expiry, Message};
-use lifeboat_model::internal::Retention;
 use lifeboat_model::internal::finding::topics;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use time::OffsetDateTime;
 
 use super::restore_plan::RestorePlan;
@@ -40,7 +39,7 @@ pub(super) async fn count_messages(
 
 impl RestorePlan {
     pub(super) fn allows_ttls(&self) -> bool {
-        self.config.get("allow_msg_ttl") == Some(&Value::Bool(true))
+        self.rules().allows_ttls
     }
 
     /// Gives a memory stream file storage if it has messages whose time to live it ignores, and which has passed.
@@ -52,8 +51,7 @@ impl RestorePlan {
         if !self.settings().is_in_memory() || self.allows_ttls() {
             return Ok(());
         }
-        let only_ttls = Map::from_iter([(String::from("allow_msg_ttl"), Value::Bool(true))]);
-        let expiry = Expiry::from_config(&only_ttls);
+        let expiry = Expiry::by_ttls();
         let end = (OffsetDateTime::now_utc() + RESTORE_TIME).unix_timestamp_nanos();
         let end_ns = i64::try_from(end).unwrap_or(i64::MAX);
         let expired = count_messages(backup, move |message| expiry.is_expired(message, end_ns));
@@ -82,7 +80,7 @@ impl RestorePlan {
 
     /// Lets a stream get its `max_age` after the restore, if it has messages that never expire.
     pub(super) async fn keep_lasting_messages(&mut self, backup: &StreamBackup) -> Result<()> {
-        let has_max_age = Retention::from_config(&self.config).age_ns.is_some();
+        let has_max_age = self.rules().limits.age_ns.is_some();
         if self.format != ArchiveFormat::Block || !self.allows_ttls() || !has_max_age {
             return Ok(());
         }

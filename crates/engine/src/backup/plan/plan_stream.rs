@@ -20,12 +20,13 @@ use super::target_account::TargetAccount;
 use super::upload_form::ArchiveChoice;
 use crate::backup::error::{BackupError, Result, check_name};
 use crate::backup::options::RestoreOptions;
-use crate::backup::overrides::{StoredAmount, eviction_obstacles};
+use crate::backup::overrides::eviction_obstacles;
 use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
 use lifeboat_archive::internal::offline::raise_size_limit;
 use lifeboat_client::internal::Connection;
+use lifeboat_model::internal::StoredAmount;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Findings, topics};
 

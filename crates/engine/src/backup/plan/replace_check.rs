@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::room::{find_obstacles_of_way_back, tier_of};
@@ -23,6 +23,7 @@ use lifeboat_archive::internal::{Consumer, ConsumerState};
 use lifeboat_client::internal::{
     Connection, ConsumerInfo, RequestError, RestoreTuning, StreamInfo,
 };
+use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::topics;
 
 /// JetStream's error numbers that the existing stream or a placeholder causes: name in use (two numbers), too many
@@ -212,7 +213,7 @@ impl RestorePlan {
     async fn ask_server(&self, connection: &Connection) -> Option<String> {
         let mut config = self.named_config();
         let changes_storage = (self.existing.as_ref()).is_some_and(ExistingStream::changes_storage);
-        if changes_storage && config.get("max_bytes").and_then(Value::as_u64) <= Some(0) {
+        if changes_storage && StreamConfig::of(&config).max_bytes().is_none() {
             // Servers compare only this limit with their free storage.
             config.insert(String::from("max_bytes"), json!(self.bytes.max(1)));
         }

@@ -13,10 +13,10 @@ use crate::backup::error::{BackupError, Result};
 use crate::backup::family::Family;
 use crate::backup::preservation::Removal;
 use lifeboat_archive::internal::offline::SourceResumption;
-use lifeboat_archive::internal::{ArchiveFormat, Consumer, Expiry};
+use lifeboat_archive::internal::{ArchiveFormat, Consumer};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
-use lifeboat_model::internal::{Retention, RetentionPolicy, Sequences};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// What a restore would do.
 #[derive(Debug, Clone)]
@@ -321,20 +321,12 @@ impl RestorePlan {
         !matches!(self.action, Action::Skip | Action::VerifyExisting)
     }
 
-    /// Whether the server may remove messages right after the restore.
-    pub(crate) fn may_remove_messages(&self) -> bool {
-        let retention = Retention::from_config(&self.config);
-        retention.policy != RetentionPolicy::Limits || Expiry::from_config(&self.config).is_set()
+    pub(crate) fn rules(&self) -> RemovalRules {
+        RemovalRules::of(&self.config)
     }
 
     /// A server applies this limit when it loads the stream, even with `discard_new_per_subject`.
     pub(crate) fn limit_per_subject(&self) -> Option<u64> {
-        let limit = self.config.get("max_msgs_per_subject")?.as_u64();
-        limit.filter(|limit| *limit > 0)
-    }
-
-    /// Whether new messages may evict old ones.
-    pub(crate) fn has_limits(&self) -> bool {
-        Retention::from_config(&self.config).evicts_messages()
+        self.rules().stated_limits.per_subject
     }
 }

@@ -51,8 +51,7 @@ impl RestorePlan {
             }
         };
         let mut exceeded = Vec::new();
-        let reserved = self.config.get("max_bytes").and_then(Value::as_u64);
-        if usage.limits.max_bytes_required && reserved.is_none_or(|bytes| bytes == 0) {
+        if usage.limits.max_bytes_required && self.settings().max_bytes().is_none() {
             exceeded.push(String::from(
                 "the account requires a size limit for every stream; use --set max_bytes=SIZE",
             ));

@@ -9,7 +9,7 @@ use super::record::{Origin, Record, hash, read};
 use super::upstreams::Links;
 use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::internal::Result;
-use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// What two stored messages share if they are one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -37,8 +37,8 @@ pub(super) fn drop_superseded(
     merged: &StreamBackup,
     config: &Map<String, Value>,
 ) -> Result<()> {
-    let history = config.get("max_msgs_per_subject").and_then(Value::as_u64);
-    let Some(history) = history.filter(|history| *history > 0 && !absent.is_empty()) else {
+    let history = RemovalRules::of(config).stated_limits.per_subject;
+    let Some(history) = history.filter(|_| !absent.is_empty()) else {
         return Ok(());
     };
     let subjects = absent.iter().map(|record| (record.subject, Vec::new()));

@@ -17,9 +17,8 @@ use crate::backup::undo::content::{Content, after, up_to};
 use crate::copies::SOURCE_HEADER;
 use lifeboat_archive::internal::offline::write_changed;
 use lifeboat_archive::internal::{Message, Supplement};
-use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::effects::HeaderBlock;
+use lifeboat_model::internal::{HeaderBlock, Sequences};
 
 /// What a stream gets back.
 pub(super) struct Gathered {

@@ -2,23 +2,19 @@
 
 use serde_json::{Map, Value};
 
-use lifeboat_model::internal::config::StreamConfig;
-
-const LIMITS: [&str; 4] = ["max_msgs", "max_msgs_per_subject", "max_bytes", "max_age"];
+use lifeboat_model::internal::{Limit, RemovalRules};
 
 /// Returns the saved values of the settings that now remove more messages.
 pub(super) fn find_lowered(
     saved: &Map<String, Value>,
     current: &Map<String, Value>,
 ) -> Vec<(String, Value)> {
-    let limit = |config: &Map<String, Value>, field: &str| {
-        let stated = config.get(field).and_then(Value::as_u64);
-        stated.filter(|limit| *limit > 0).unwrap_or(u64::MAX)
-    };
-    let lowered = LIMITS
+    let [before, now] = [saved, current].map(RemovalRules::of);
+    let lowered = Limit::ALL
         .into_iter()
-        .filter(|field| limit(current, field) < limit(saved, field));
-    let became_queue = StreamConfig::of(current).is_queue() && !StreamConfig::of(saved).is_queue();
+        .filter(|limit| now.stated_limits.is_lower(*limit, &before.stated_limits))
+        .map(Limit::field);
+    let became_queue = now.is_queue() && !before.is_queue();
     let fields = lowered.chain(became_queue.then_some("retention"));
     fields
         .map(|field| {

@@ -2,7 +2,8 @@
 
 use crate::backup::undo::{CounterMessage, MessageId};
 use lifeboat_archive::internal::Message;
-use lifeboat_model::internal::effects::{Envelope, Meaning, ObjectMeta, is_deletion};
+use lifeboat_model::internal::effects::{Envelope, Meaning, ObjectMeta};
+use lifeboat_model::internal::is_deletion;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {

@@ -45,10 +45,9 @@ use super::stream_backup::StreamBackup;
 use super::undo::refusal;
 use lifeboat_archive::internal::offline::mark_replaced;
 use lifeboat_client::internal::Connection;
-use lifeboat_model::internal::continuity::StreamKind;
 use lifeboat_model::internal::effects::Meaning;
 use lifeboat_model::internal::finding::topics;
-use lifeboat_model::internal::time_text;
+use lifeboat_model::internal::{StreamKind, time_text};
 
 pub use options::{BucketKind, RepublishOptions, Undo};
 pub use summary::{RepublishSummary, ValueCounts};

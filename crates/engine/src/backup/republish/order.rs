@@ -101,7 +101,7 @@ impl<'a> Order<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lifeboat_model::internal::effects::HeaderBlock;
+    use lifeboat_model::internal::HeaderBlock;
 
     fn publication(subject: &str, role: Role, is_conditional: bool) -> Publication {
         Publication {

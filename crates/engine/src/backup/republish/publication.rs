@@ -4,7 +4,8 @@ use super::entry::{Entry, Place};
 use super::situation::Situation;
 use super::summary::RepublishSummary;
 use crate::backup::undo::marked;
-use lifeboat_model::internal::effects::{Envelope, HeaderBlock};
+use lifeboat_model::internal::HeaderBlock;
+use lifeboat_model::internal::effects::Envelope;
 
 /// What is published, and what is left out.
 #[derive(Debug)]

@@ -7,7 +7,8 @@ use super::entry::Entry;
 use super::names::Names;
 use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::offline::content_digest;
-use lifeboat_model::internal::effects::{Meaning, ObjectPart, StreamModel, exact_header};
+use lifeboat_model::internal::effects::{Meaning, ObjectPart, StreamModel};
+use lifeboat_model::internal::exact_header;
 
 const OBJECT_NAMES: &str = "$O.*.M.>";
 

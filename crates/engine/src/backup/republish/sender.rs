@@ -12,7 +12,7 @@ use super::situation::Situation;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::undo::refusal;
 use lifeboat_client::internal::{Acknowledgement, Connection, ExactPublisher, RequestError, Route};
-use lifeboat_model::internal::effects::is_deletion;
+use lifeboat_model::internal::is_deletion;
 
 /// JetStream's error numbers for a subject whose last message is not the expected one.
 const WRONG_LAST_SEQUENCE: [u32; 2] = [10071, 10164];
@@ -80,9 +80,11 @@ impl<'a> Sender<'a> {
             connection,
             stream: situation.info.name(),
             publisher: connection.exact_publisher(route).await,
-            max_bytes: situation.info.config["max_bytes"]
-                .as_u64()
-                .filter(|bytes| *bytes > 0 && situation.model.rejects_when_full()),
+            max_bytes: situation
+                .info
+                .settings()
+                .max_bytes()
+                .filter(|_| situation.model.rejects_when_full()),
             last_sequences,
         }
     }

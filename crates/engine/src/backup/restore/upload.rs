@@ -30,6 +30,7 @@ use crate::backup::restore_marker::RestoreMarker;
 use crate::backup::slots::SMALL_STREAM_BYTES;
 use crate::backup::subject_guard::SubjectGuard;
 use lifeboat_client::internal::{RequestError, RestoreTransfer, RestoreTuning, StreamInfo};
+use lifeboat_model::internal::RemovalRules;
 
 /// Number of requests, if there is no response or the server creates an empty stream instead.
 const MAX_ATTEMPTS: u32 = 5;
@@ -295,10 +296,10 @@ impl RestoreJob<'_> {
             (first.saturating_add(newer)..=last.saturating_add(newer)).contains(&found.last_seq)
         });
         // The server may already have removed messages. The comparison explains which ones.
-        let has_schedules = restored.config["allow_msg_schedules"] == true;
-        let may_lack_messages = plan.may_remove_messages()
+        let has_schedules = RemovalRules::of(&restored.config).allows_schedules;
+        let may_lack_messages = plan.rules().can_drain()
             || (plan.limit_per_subject().is_some() && found.messages < messages)
-            || ((plan.has_limits() || has_schedules) && found.last_seq > last);
+            || ((plan.rules().limits.evicts_messages() || has_schedules) && found.last_seq > last);
         if is_expected || (may_lack_messages && found.last_seq >= first.min(last)) {
             return Ok(());
         }

@@ -13,6 +13,7 @@ use crate::backup::error::{BackupError, Result};
 use crate::copies::UpstreamName;
 use lifeboat_archive::internal::offline::SourcePositions;
 use lifeboat_client::internal::{Connection, StreamInfo};
+use lifeboat_model::internal::RemovalRules;
 
 /// The time in which a stream stores a message that it has received.
 const STORE_TIME: Duration = Duration::from_millis(100);
@@ -141,26 +142,26 @@ impl Report {
         parse_time(&self.0["state"]["last_ts"]).unwrap_or(OffsetDateTime::UNIX_EPOCH)
     }
 
-    fn limit(&self, field: &str) -> Option<u64> {
-        let config = &self.0["config"];
-        let limit = config[field].as_u64();
-        limit.filter(|limit| *limit > 0 && config["discard"] == "new")
+    fn rules(&self) -> RemovalRules {
+        RemovalRules::of(&self.0["config"])
     }
 
     fn rejects_when_full(&self) -> bool {
-        let limits = ["max_msgs", "max_bytes", "max_msgs_per_subject"];
-        limits.iter().any(|field| self.limit(field).is_some())
+        let rules = self.rules();
+        rules.discards_new && rules.stated_limits.evicts_messages()
     }
 
     /// Whether a limit may reject the next message.
     fn is_full(&self) -> bool {
+        let rules = self.rules();
+        let limits = &rules.stated_limits;
         let stored = |field: &str| self.0["state"][field].as_u64().unwrap_or(0);
-        let reaches = |field, amount| self.limit(field).is_some_and(|limit| amount >= limit);
+        let reaches = |limit: Option<u64>, amount| limit.is_some_and(|limit| amount >= limit);
         let (messages, bytes) = (stored("messages"), stored("bytes"));
-        reaches("max_msgs", messages)
-            || reaches("max_bytes", bytes + 2 * bytes / messages.max(1))
-            || (self.0["config"]["discard_new_per_subject"] == true
-                && reaches("max_msgs_per_subject", messages))
+        rules.discards_new
+            && (reaches(limits.messages, messages)
+                || reaches(limits.bytes, bytes + 2 * bytes / messages.max(1))
+                || (rules.discards_new_per_subject && reaches(limits.per_subject, messages)))
     }
 }
 

@@ -19,8 +19,7 @@ use crate::copies::SourcePosition;
 use lifeboat_archive::internal::Message;
 use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::effects::publisher_id_of;
-use lifeboat_model::internal::{Sequences, stream_differences};
+use lifeboat_model::internal::{Sequences, publisher_id_of, stream_differences};
 
 /// The side of the snapshot in a join. The sources follow.
 const SNAPSHOT: usize = 0;

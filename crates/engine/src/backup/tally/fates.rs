@@ -19,9 +19,9 @@ use crate::backup::undo::values::find_fragments;
 use crate::backup::undo::{CounterLedger, CounterMessage, digest, is_new_stream, original_time_ns};
 use lifeboat_archive::internal::Expiry;
 use lifeboat_client::internal::ConsumerInfo;
-use lifeboat_model::internal::Sequences;
-use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Rules};
+use lifeboat_model::internal::continuity::EXPIRY_SKEW_NS;
 use lifeboat_model::internal::effects::{CounterLoss, Meaning, StreamModel};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 #[derive(Debug, Default)]
 pub(super) struct Fates {
@@ -119,7 +119,7 @@ impl Inquest<'_> {
     /// A server removes a schedule once it has fired.
     fn find_schedules(&self, absent: &Sequences, config: &Map<String, Value>) -> Result<Sequences> {
         let mut schedules = Sequences::new();
-        if Rules::from_config(config).allows_schedules {
+        if RemovalRules::of(config).allows_schedules {
             self.source.content().only(absent).for_each(|message| {
                 if message.header(SCHEDULE_HEADER).is_some() {
                     schedules.insert(message.sequence);

@@ -6,10 +6,8 @@ use super::identity::{marked, original_time_ns};
 use super::wording::first_of;
 use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::internal::{Expiry, Message};
-use lifeboat_model::internal::effects::{
-    CounterHistory, CounterLoss, HeaderBlock, LostTotal, Reading,
-};
-use lifeboat_model::internal::{count, parse_time_ns};
+use lifeboat_model::internal::effects::{CounterHistory, CounterLoss, LostTotal, Reading};
+use lifeboat_model::internal::{HeaderBlock, count, parse_time_ns};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CounterMessage {

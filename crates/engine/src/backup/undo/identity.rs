@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use lifeboat_archive::internal::Message;
 use lifeboat_archive::internal::offline::content_digest;
-use lifeboat_model::internal::effects::{HeaderBlock, exact_header};
+use lifeboat_model::internal::{HeaderBlock, exact_header};
 
 /// A message that is published again gets a new time. This header has the first one, in nanoseconds since 1970.
 const ORIGINAL_TIME_HEADER: &str = "Lifeboat-Original-Time";

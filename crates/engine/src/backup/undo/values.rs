@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 use super::content::Content;
 use super::identity::digest;
 use lifeboat_archive::internal::{Message, Result};
-use lifeboat_model::internal::Sequences;
-use lifeboat_model::internal::effects::{ObjectMeta, ObjectPart, is_deletion};
+use lifeboat_model::internal::effects::{ObjectMeta, ObjectPart};
+use lifeboat_model::internal::{Sequences, is_deletion};
 
 /// Returns those of the `optional` messages that belong to no whole object.
 ///

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::duty::{Duty, Excuse};
 use super::search::{Depth, Sample, Search};
-use crate::continuity::{own_time_ns, rules_of};
+use crate::continuity::own_time_ns;
 use crate::copies::{SOURCE_HEADER, SourcePosition, UpstreamName};
 use crate::links::judge::{Comparison, Fork};
 use lifeboat_client::internal::{Connection, RequestError, StreamInfo, StreamState};
 use lifeboat_model::internal::continuity::{CopyDoubt, Fit, LastCopied};
-use lifeboat_model::internal::{Identity, Life, StoredMessage, parse_time_ns};
+use lifeboat_model::internal::{Identity, Life, RemovalRules, StoredMessage, parse_time_ns};
 
 /// The most messages that are compared besides the anchors. In a large stream, each makes the server load a block.
 const SMALL_BYTES: u64 = 16 << 20;
@@ -170,7 +170,7 @@ impl<'a> ForkSearch<'a> {
             && depth == Depth::All
             && !self.searches_upstream
             && self.search.is_complete()
-            && rules_of(other).replaces_values()
+            && RemovalRules::of(&other.config).replaces_values()
             && self.fork().is_none()
         {
             self.search = search_in([&other.state, &own.state], [1, last.position]);

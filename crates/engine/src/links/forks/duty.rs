@@ -4,10 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::copies::{STARTS, UpstreamName, filters_of};
 use lifeboat_client::internal::StreamInfo;
-use lifeboat_model::internal::continuity::Rules;
-use lifeboat_model::internal::{
-    Retention, RetentionPolicy, StoredMessage, SubjectPattern, copy_configs,
-};
+use lifeboat_model::internal::{Limit, RemovalRules, StoredMessage, SubjectPattern, copy_configs};
 
 /// What excuses that a copy lacks a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,17 +50,20 @@ impl Duty {
         let [own, other] = [copy, upstream].map(|one| one.config.as_object().unwrap_or(&empty));
         let links = copy_configs(own).filter(|one| UpstreamName::of(one) == Some(name));
         let links = Vec::from_iter(links);
-        let (limits, is_mirror) = (Retention::from_config(own), copy.mirror.is_some());
-        let history = |limits: &Retention| limits.per_subject.unwrap_or(u64::MAX);
+        let rules = RemovalRules::of(own);
+        let is_mirror = copy.mirror.is_some();
         let is_alone = copy_configs(own).count() == 1 && !own.contains_key("subjects");
         let is_renamed = links.iter().any(|one| one["subject_transforms"].is_array());
-        let excuse = if limits.policy != RetentionPolicy::Limits || links.len() != 1 {
+        let excuse = if rules.is_queue() || rules.unknown_setting.is_some() || links.len() != 1 {
             Excuse::Unknown
-        } else if !Rules::from_config(own).replaces_values() {
+        } else if !rules.replaces_values() {
             Excuse::None
         } else if own.contains_key("subject_transform") || !keeps_subjects_apart(links[0]) {
             Excuse::Unknown
-        } else if history(&limits) >= history(&Retention::from_config(other)) {
+        } else if !rules
+            .limits
+            .is_lower(Limit::PerSubject, &RemovalRules::of(other).limits)
+        {
             match is_alone {
                 true => Excuse::None,
                 false => Excuse::OtherInput,
@@ -77,8 +77,8 @@ impl Duty {
         let filters = links.iter().flat_map(|one| filters_of(one));
         Self {
             filters: filters.filter_map(|one| one.parse().ok()).collect(),
-            covers_oldest: Rules::from_config(own).replaces_values()
-                && !Rules::from_config(own).can_remove_oldest()
+            covers_oldest: rules.replaces_values()
+                && !rules.can_remove_oldest()
                 && !links.iter().any(starts_late),
             has_one_link: links.len() == 1,
             excuse,

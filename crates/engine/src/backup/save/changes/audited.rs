@@ -7,8 +7,7 @@ use super::holdings::Holdings;
 use super::value_collector::{READ_VALUES, ValueCollector};
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{Consumer, Expiry, Level, Message, Scan};
-use lifeboat_model::internal::continuity::Rules;
-use lifeboat_model::internal::parse_time_ns;
+use lifeboat_model::internal::{RemovalRules, parse_time_ns};
 
 /// Returns the sequence after which a backup can have only reserved those that were used while it ran. Its last time is then that
 /// of its last message, and the stream can still have younger ones at those sequences.
@@ -22,7 +21,7 @@ fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
     let dated = match files.start_sequence() {
         Some(start) => reached.max(start),
         // A bucket has so many gaps that this would hide its rollbacks.
-        None if Rules::from_config(files.config()?).replaces_values() => return None,
+        None if RemovalRules::of(files.config()?).replaces_values() => return None,
         None => reached,
     };
     (dated < state.last_seq).then_some(dated)
@@ -47,7 +46,7 @@ impl Baseline {
     fn read_messages(&mut self, files: &BackupFiles) -> Option<bool> {
         let config = files.config()?;
         let (mut has_ttls, mut values) = (false, ValueCollector::new(config, READ_VALUES));
-        let allows_ttls = Rules::from_config(config).allows_ttls;
+        let allows_ttls = RemovalRules::of(config).allows_ttls;
         if allows_ttls || values.is_some() {
             let archive = files.archive.as_ref()?;
             self.holdings.stamps.clear();
@@ -99,7 +98,7 @@ impl Baseline {
     fn of_files(files: &BackupFiles, consumers: &[Consumer]) -> Self {
         let state = files.state().unwrap_or_default();
         let config = files.config().cloned().unwrap_or_default();
-        let rules = Rules::from_config(&config);
+        let rules = RemovalRules::of(&config);
         let manifest = files.manifest.as_ref();
         let first = parse_time_ns(&state.first_ts).map(|time_ns| (state.first_seq, time_ns));
         let last = parse_time_ns(&state.last_ts).map(|time_ns| (state.last_seq, time_ns));

@@ -11,9 +11,9 @@ use crate::backup::save::preflight::SourceState;
 use crate::continuity::last_values::LastValues;
 use lifeboat_archive::internal::offline::sha256;
 use lifeboat_client::internal::{KnownSequences, StreamState};
-use lifeboat_model::internal::continuity::StreamKind;
 use lifeboat_model::internal::{
-    Retention, Sequences, is_short_lived, parse_time_ns, sequences_as_text,
+    RemovalRules, Retention, Sequences, StreamKind, is_short_lived, parse_time_ns,
+    sequences_as_text,
 };
 
 /// How much the creation times differ that the servers of a cluster report for one stream.
@@ -230,7 +230,7 @@ impl Baseline {
             last_sequence: before.info.state.last_seq,
             latest_time_ns: parse_time_ns(last_time).unwrap_or(0),
             holdings,
-            limits: Some(Retention::from_config(&config)),
+            limits: Some(RemovalRules::of(&config).limits),
             created: before.info.created.clone(),
             fingerprint: sha256(described.as_bytes()),
             ..Self::default()

@@ -1,7 +1,7 @@
 //! Chooses between a snapshot and reading the new messages, by what they cost the server.
 
-use crate::backup::save::repair::is_queue;
 use lifeboat_client::internal::StreamInfo;
+use lifeboat_model::internal::RemovalRules;
 
 /// Up to this many new messages and bytes, no snapshot is cheaper for the server.
 pub(super) const SMALL_BACKLOG: (u64, u64) = (10_000, 16 << 20);
@@ -20,12 +20,13 @@ pub(super) fn needs_snapshot(info: &StreamInfo, cursor: u64, amends_queues: bool
     let is_small = backlog <= SMALL_BACKLOG.0 && bytes <= SMALL_BACKLOG.1;
     let is_costly = backlog > MAX_BACKLOG || backlog * MESSAGE_COST > state.messages;
     // An amended queue has the jobs of several instants. Only with all of them can it be kept within its limits.
-    let limit = |field: &str| info.config[field].as_u64().filter(|limit| *limit > 0);
-    let is_half_full = |field, used| limit(field).is_some_and(|limit| used > limit / 2);
+    let rules = RemovalRules::of(&info.config);
+    let limits = &rules.stated_limits;
+    let is_half_full = |limit: Option<u64>, used| limit.is_some_and(|limit| used > limit / 2);
     let may_overflow = amends_queues
-        && info.config.as_object().is_some_and(is_queue)
-        && (limit("max_msgs_per_subject").is_some()
-            || is_half_full("max_msgs", state.messages)
-            || is_half_full("max_bytes", state.bytes));
+        && rules.is_queue()
+        && (limits.per_subject.is_some()
+            || is_half_full(limits.messages, state.messages)
+            || is_half_full(limits.bytes, state.bytes));
     (is_costly && !is_small) || may_overflow
 }

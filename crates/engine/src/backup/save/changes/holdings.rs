@@ -12,7 +12,7 @@ use lifeboat_archive::internal::Scan;
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
 use lifeboat_client::internal::is_lasting;
 use lifeboat_model::internal::{
-    Retention, SequencePair, Sequences, continuity, parse_time_ns, sequences_as_text,
+    RemovalRules, SequencePair, Sequences, continuity, parse_time_ns, sequences_as_text,
 };
 
 /// The number of messages whose times are kept for each `max_age`.
@@ -101,7 +101,7 @@ impl Holdings {
         consumers: impl Iterator<Item = ConsumerSummary<'a>>,
     ) -> Self {
         let lasting = consumers.filter(|one| is_lasting(one.config));
-        let (lasting, limits) = (Vec::from_iter(lasting), Retention::from_config(config));
+        let (lasting, limits) = (Vec::from_iter(lasting), RemovalRules::of(config).limits);
         Self {
             consumers: lasting.iter().map(|one| one.name.clone()).collect(),
             positions: lasting

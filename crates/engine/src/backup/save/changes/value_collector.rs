@@ -11,9 +11,8 @@ use crate::continuity::last_values::{
 };
 use lifeboat_archive::internal::{Expiry, Message};
 use lifeboat_client::internal::SUBJECTS_PER_PAGE;
-use lifeboat_model::internal::continuity::Rules;
 use lifeboat_model::internal::effects::Rollup;
-use lifeboat_model::internal::{Retention, Sequences};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// The number of subjects that a point stores.
 pub(super) const STORED_VALUES: usize = 256;
@@ -90,11 +89,11 @@ fn by_sequence(all: Subjects) -> Vec<Run> {
 }
 
 impl ValueCollector {
-    /// Returns nothing unless the stream [replaces values](Rules::replaces_values).
+    /// Returns nothing unless the stream [replaces values](RemovalRules::replaces_values).
     pub(super) fn new(config: &Map<String, Value>, capacity: usize) -> Option<Self> {
-        Rules::from_config(config).replaces_values().then(|| Self {
+        RemovalRules::of(config).replaces_values().then(|| Self {
             capacity,
-            history: Retention::from_config(config).per_subject,
+            history: RemovalRules::of(config).limits.per_subject,
             ..Self::default()
         })
     }

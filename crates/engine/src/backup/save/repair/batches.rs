@@ -7,7 +7,7 @@ use crate::backup::error::Result;
 use crate::backup::save::preflight::fetch_info;
 use lifeboat_archive::internal::Message;
 use lifeboat_model::internal::config::allows_batches;
-use lifeboat_model::internal::{Retention, Sequences};
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// How often the messages that were published meanwhile are read, if keys are replaced before they are.
 const MAX_ROUNDS: usize = 40;
@@ -38,7 +38,7 @@ impl Repair<'_> {
     }
 
     async fn add_batches(&mut self, last: u64) -> Result<()> {
-        let has_keys = Retention::from_config(&self.config).per_subject.is_some()
+        let has_keys = RemovalRules::of(&self.config).limits.per_subject.is_some()
             && !super::is_queue(&self.config);
         // A repair by key leaves out the other keys of the batches that it reads.
         let mut from = match has_keys {
@@ -132,7 +132,7 @@ impl Repair<'_> {
 
     /// Leaves out what the added messages have evicted.
     async fn trim_batches(&mut self, has_keys: bool) -> Result<()> {
-        let limit = Retention::from_config(&self.config).per_subject;
+        let limit = RemovalRules::of(&self.config).limits.per_subject;
         if let Some(limit) = limit.filter(|_| has_keys) {
             let replaced = self.excess_per_subject(limit).await?;
             self.kept -= replaced;

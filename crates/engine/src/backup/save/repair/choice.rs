@@ -9,7 +9,8 @@ use semver::Version;
 use serde_json::{Map, Value};
 
 use lifeboat_client::internal::{StreamInfo, StreamState};
-use lifeboat_model::internal::{Retention, RetentionPolicy};
+use lifeboat_model::internal::RemovalRules;
+use lifeboat_model::internal::config::StreamConfig;
 
 /// Older servers can keep messages that are acknowledged during a snapshot.
 const REMOVES_DURING_SNAPSHOTS_SINCE: Version = Version::new(2, 12, 3);
@@ -31,8 +32,6 @@ pub(super) fn choose_repair(
     archived: u64,
     now: &StreamInfo,
 ) -> Option<Method> {
-    let has_keys = Retention::from_config(config).per_subject.is_some()
-        || config.get("allow_rollup_hdrs") == Some(&Value::Bool(true));
     if now.state.last_seq <= archived {
         // Without newer messages, the archive has everything that the stream has now.
         None
@@ -40,7 +39,7 @@ pub(super) fn choose_repair(
         may_have_finished_jobs(earlier, now).then_some(Method::Tail)
     } else if removals(earlier) == removals(&now.state) {
         None
-    } else if has_keys {
+    } else if RemovalRules::of(config).has_keys() {
         Some(Method::Keys)
     } else if is_explained_by_limits(config, earlier, &now.state) {
         Some(Method::TailIfSubjectsLack)
@@ -51,7 +50,7 @@ pub(super) fn choose_repair(
 
 /// Whether the server removes the messages of a stream that consumers have acknowledged.
 pub(crate) fn is_queue(config: &Map<String, Value>) -> bool {
-    Retention::from_config(config).policy != RetentionPolicy::Limits
+    StreamConfig::of(config).is_queue()
 }
 
 /// Whether a consumer may have finished a job of this queue since it had the state `earlier`.
@@ -76,7 +75,7 @@ fn is_explained_by_limits(
 ) -> bool {
     let gaps =
         |state: &StreamState| removals(state).saturating_sub(state.first_seq.saturating_sub(1));
-    let retention = Retention::from_config(config);
+    let retention = RemovalRules::of(config).limits;
     let removes_oldest = retention.evicts_messages() || retention.age_ns.is_some();
     removes_oldest && gaps(now) == gaps(earlier)
 }

@@ -11,8 +11,8 @@ use super::subject_index::{SubjectHasher, SubjectIndex, is_chunk, is_meta};
 use crate::backup::error::Result;
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_client::internal::Lookup;
-use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::split_object_subject;
+use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// The number of subjects that are read together. Their messages are read soon after their last one.
 const SUBJECTS_AT_ONCE: usize = 256;
@@ -97,9 +97,8 @@ impl Repair<'_> {
     }
 
     fn subject_limit(&self) -> u64 {
-        let limit = self.config.get("max_msgs_per_subject");
-        let limit = limit.and_then(serde_json::Value::as_u64);
-        limit.filter(|limit| *limit > 0).unwrap_or(u64::MAX)
+        let limits = RemovalRules::of(&self.config).stated_limits;
+        limits.per_subject.unwrap_or(u64::MAX)
     }
 
     /// Reads the current state of each subject. Returns the sequences.

@@ -20,7 +20,7 @@ use lifeboat_archive::internal::{
     Archive, Consumer, Message, MessageTotals, Scan, VisitResult, VisitStop,
 };
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{Sequences, count};
+use lifeboat_model::internal::{RemovalRules, Sequences, count};
 
 /// An archive, and the changes that complete it.
 pub(crate) struct Repair<'a> {
@@ -90,17 +90,17 @@ impl<'a> Repair<'a> {
     /// Returns the messages that a server would evict from the result, because it exceeds a limit. The stream itself never
     /// did, but the result combines several of its instants. A restore also applies limits that reject new messages.
     pub(super) async fn excess(&self) -> Result<Sequences> {
-        let limit = |field: &str| self.config.get(field)?.as_u64().filter(|limit| *limit > 0);
+        let rules = RemovalRules::of(&self.config);
+        let limits = &rules.stated_limits;
         let mut excess = Sequences::default();
         // Repairs by key stay within this limit.
-        if let Some(limit) = limit("max_msgs_per_subject").filter(|_| super::is_queue(&self.config))
-        {
+        if let Some(limit) = limits.per_subject.filter(|_| rules.is_queue()) {
             excess |= self.excess_per_subject(limit).await?;
         }
-        if let Some(limit) = limit("max_bytes") {
+        if let Some(limit) = limits.bytes {
             excess |= self.excess_bytes(limit).await?;
         }
-        if let Some(limit) = limit("max_msgs") {
+        if let Some(limit) = limits.messages {
             let remaining = &self.kept - &excess;
             let number = remaining.len().saturating_sub(limit);
             excess.extend(

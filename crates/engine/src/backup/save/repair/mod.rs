@@ -28,7 +28,7 @@ use crate::backup::error::{BackupError, Result};
 use choice::{Method, choose_repair};
 use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_client::internal::Connection;
-use lifeboat_model::internal::Retention;
+use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::allows_batches;
 use tail::SnapshotStart;
 
@@ -70,7 +70,7 @@ pub(super) async fn repair(
     }
     let now = fetch_info(connection, stream).await?;
     // Blocks keep the replaced values of a key. If it was purged before the backup, only the index shows that they are gone.
-    let has_stale_keys = Retention::from_config(&config).per_subject.is_some()
+    let has_stale_keys = RemovalRules::of(&config).limits.per_subject.is_some()
         && !scan.live.is_disjoint(&scan.removed_later);
     let method = choose_repair(&config, &received.decoded_state, scan.last_sequence, &now);
     let Some(method) = method.or(has_stale_keys.then_some(Method::Keys)) else {

@@ -7,7 +7,7 @@ const PUBLISHER_ID: &str = "Nats-Msg-Id";
 
 /// What a header means to a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     /// Servers only store it.
     Inert,
     /// It says what the message is, or what it replaces.
@@ -18,7 +18,7 @@ pub(super) enum Role {
 }
 
 /// The headers that start with `Nats-`, from the server's `stream.go`, `msgtrace.go` and `mqtt.go`, and those of clients.
-pub(super) fn role_of(name: &[u8]) -> Role {
+pub(crate) fn role_of(name: &[u8]) -> Role {
     let Some(name) = name.strip_prefix(b"Nats-") else {
         return Role::Inert;
     };
@@ -70,13 +70,13 @@ pub(super) fn role_of(name: &[u8]) -> Role {
 
 /// A line of a header block.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Line<'a> {
-    pub(super) name: &'a [u8],
-    pub(super) value: &'a [u8],
+pub(crate) struct Line<'a> {
+    pub(crate) name: &'a [u8],
+    pub(crate) value: &'a [u8],
     text: &'a [u8],
 }
 
-pub(super) fn lines(block: &[u8]) -> impl Iterator<Item = Line<'_>> {
+pub(crate) fn lines(block: &[u8]) -> impl Iterator<Item = Line<'_>> {
     let texts = block.split(|byte| *byte == b'\n').skip(1);
     texts.filter_map(|text| {
         let text = text.strip_suffix(b"\r").unwrap_or(text);
@@ -93,6 +93,11 @@ pub(super) fn lines(block: &[u8]) -> impl Iterator<Item = Line<'_>> {
 pub fn exact_header<'a>(block: &'a [u8], name: &str) -> Option<&'a [u8]> {
     let line = lines(block).find(|line| line.name == name.as_bytes());
     line.map(|line| line.value)
+}
+
+/// Like [`exact_header`], for a value that is text.
+pub fn header_value<'a>(block: &'a [u8], name: &str) -> Option<&'a str> {
+    str::from_utf8(exact_header(block, name)?).ok()
 }
 
 /// Returns the ID by which a stream detects a repeated publish.
