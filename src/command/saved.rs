@@ -14,8 +14,8 @@ use super::repo_place::{location_of, open_system};
 use lifeboat_archive::internal::files::{is_repository, is_system_repository};
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_engine::internal::audit::{
-    Backup, BackupContent, Confirmation, ConfirmationFile, Kind, RejectedBackup, SavedAccount,
-    SystemBackups, find_backups_of,
+    Backup, BackupContent, BackupFlaw, Confirmation, ConfirmationFile, RejectedBackup,
+    SavedAccount, SystemBackups, find_backups_of,
 };
 use lifeboat_engine::internal::backup::for_each_account;
 use lifeboat_model::internal::{Identity, NameFilter, Origin};
@@ -235,7 +235,7 @@ fn reject(
     saved.found.backups.rejected.push(RejectedBackup {
         path: location.into(),
         stream,
-        kind: Kind::BackupUnusable,
+        flaw: BackupFlaw::Unusable,
         reason: error.to_string(),
     });
 }

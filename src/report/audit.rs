@@ -4,12 +4,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use lifeboat_engine::internal::audit::{
-    Absence, Facts, Finding, Resilience, Rules, Severity, StreamFacts, SystemAudit, SystemFinding,
-    Unchecked, accidents_of, age, coverage, messages_since,
+    Absence, Facts, Finding, Resilience, Rules, StreamFacts, SystemAudit, SystemFinding, Unchecked,
+    accidents_of, age, coverage, messages_since,
 };
 use lifeboat_model::internal::accident::{Accident, order};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::finding::{self, Allowances, Findings, Topic, topics};
+use lifeboat_model::internal::finding::{self, Allowances, Findings, Severity, Topic, topics};
 
 /// A finished audit.
 pub(crate) struct AuditView<'a> {

@@ -18,8 +18,9 @@ use super::writer_status::{Target, WriterStatus};
 use crate::checker::Run;
 use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
-use lifeboat_engine::internal::audit::{self, Severity, coverage, messages_since};
+use lifeboat_engine::internal::audit::{self, coverage, messages_since};
 use lifeboat_engine::internal::system::Quorum;
+use lifeboat_model::internal::finding::Severity;
 
 type Labels = Vec<(&'static str, String)>;
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;

@@ -6,14 +6,14 @@ use time::OffsetDateTime;
 use super::backups::Backup;
 use super::confirmation::{Confirmation, Extent};
 use super::dismissal::is_named;
-use super::finding::{Severity, kinds};
 use super::remainder::Remainder;
 use crate::continuity::concealed;
 use lifeboat_model::internal::Origin;
 use lifeboat_model::internal::accident::{Accident, order};
+use lifeboat_model::internal::finding::{Severity, kinds};
 
 kinds! {
-    /// What an account lacks of its backups. These findings are beside those of [`Kind`](super::Kind).
+    /// What an account lacks of its backups.
     #[cfg_attr(test, derive(serde::Deserialize))]
     AbsenceKind {
         StreamGone = STREAM_GONE,

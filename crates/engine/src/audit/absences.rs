@@ -3,73 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::absence::Absence;
-use super::backups::{AccountBackups, BackupContent, Backups, RejectedBackup};
+use super::backups::{BackupContent, BackupFlaw, RejectedBackup};
+use super::comparisons::compare_all;
 use super::facts::{Facts, StreamFacts};
-use super::finding::Kind;
 use super::omission::{Omission, Remedy};
-use super::pair::{Comparison, Pair};
 use super::reader::Reader;
 use super::unchecked::Unchecked;
-use crate::backup::PLACEMENT_PROBE_PREFIX;
-use lifeboat_client::internal::{Connection, Pipeline, StreamInfo};
-
-/// The number of small streams that are compared at the same time. Each can read its backup.
-const MAX_COMPARISONS: usize = 32;
-
-/// What keeps a stream from being taken for its backup.
-pub(crate) enum Lack {
-    /// What it lacks.
-    Found(String),
-    /// The question that no server has answered.
-    Unknown(&'static str),
-}
-
-/// Says for each stream why it is not known to have everything of its backup, unless it is.
-pub(crate) async fn describe_lacks(
-    connection: &Connection,
-    streams: &[StreamFacts],
-    found: &AccountBackups,
-) -> Vec<(String, Lack)> {
-    let reader = Reader::of_login(connection);
-    let results = compare_all(reader, streams, &found.backups, &found.contents).await;
-    let lacks = results.into_iter().filter_map(|one| {
-        let lack = match one.absences.first() {
-            Some(absence) => Lack::Found(absence.summary()),
-            None => Lack::Unknown(
-                one.omissions
-                    .iter()
-                    .find(|omission| omission.is_unanswered())?
-                    .describe(),
-            ),
-        };
-        Some((one.stream, lack))
-    });
-    lacks.collect()
-}
-
-async fn compare_all(
-    reader: Reader<'_>,
-    streams: &[StreamFacts],
-    backups: &Backups,
-    contents: &BTreeMap<String, BackupContent>,
-) -> Vec<Comparison> {
-    let streams: BTreeMap<_, _> = (streams.iter().map(|one| (&one.name, one))).collect();
-    let saved =
-        (backups.newest.iter()).filter(|(name, _)| !name.starts_with(PLACEMENT_PROBE_PREFIX));
-    let mut comparisons = Pipeline::new(MAX_COMPARISONS);
-    for (name, backup) in saved {
-        if let Some(content) = contents.get(name) {
-            let stream = streams.get(name).copied();
-            let info = stream.and_then(|stream| stream.info.as_ref());
-            let pair = Pair::new(reader, name, backup, content);
-            comparisons.push(
-                info.map_or(0, StreamInfo::reading_bytes),
-                pair.compare(stream),
-            );
-        }
-    }
-    comparisons.collect().await
-}
 
 /// The streams that have the same omission.
 #[derive(Default)]
@@ -90,7 +29,8 @@ pub(super) async fn find_absences(
     let Some(mut backups) = facts.backups.take() else {
         return Vec::new();
     };
-    let results = compare_all(reader, &facts.streams, &backups, contents).await;
+    let streams: Vec<_> = facts.streams.iter().map(StreamFacts::running).collect();
+    let results = compare_all(reader, &streams, &backups, contents).await;
     let mut all = Vec::new();
     let mut unchecked = BTreeMap::<(Omission, Option<Remedy>), OmittedStreams>::new();
     for mut result in results {
@@ -101,7 +41,7 @@ pub(super) async fn find_absences(
             backups.rejected.push(RejectedBackup {
                 path: backup.path,
                 stream: Some(result.stream),
-                kind: Kind::BackupOfEarlierStream,
+                flaw: BackupFlaw::OfEarlierStream,
                 reason: String::from("the stream was wiped, created again or restored since"),
             });
         } else {

@@ -8,7 +8,6 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::confirmation::Confirmation;
-use super::finding::Kind;
 use super::recorded::RecordedLoss;
 use crate::backup::Baseline;
 use lifeboat_model::internal::accident::Accident;
@@ -152,11 +151,20 @@ pub struct RejectedBackup {
     pub path: PathBuf,
     /// The stream, if it is known.
     pub stream: Option<String>,
-    /// [`Kind::BackupUnsealed`], [`Kind::BackupUnfinished`], [`Kind::BackupUnusable`] or
-    /// [`Kind::BackupReplaced`].
-    pub kind: Kind,
+    pub flaw: BackupFlaw,
     /// The reason.
     pub reason: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BackupFlaw {
+    /// It has no manifest that matches its files.
+    Unsealed,
+    Unfinished,
+    Unusable,
+    /// It is the stream that a restore has replaced.
+    Replaced,
+    OfEarlierStream,
 }
 
 impl Backup {

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 
-use super::backups::{AccountBackups, Backup, BackupContent, Candidate, RejectedBackup};
-use super::finding::Kind;
+use super::backups::{
+    AccountBackups, Backup, BackupContent, BackupFlaw, Candidate, RejectedBackup,
+};
 use super::pair::MAX_EARLIER_READS;
 use super::predecessors::find_uncontinued;
 use crate::backup::Baseline;
@@ -87,7 +88,7 @@ impl Candidates {
         let rejected = self
             .rejected
             .iter()
-            .filter(|one| matches!(one.kind, Kind::BackupUnusable | Kind::BackupUnsealed));
+            .filter(|one| matches!(one.flaw, BackupFlaw::Unusable | BackupFlaw::Unsealed));
         let usable = self.sealed.iter().map(|one| &*one.backup.path);
         usable.chain(rejected.map(|one| &*one.path)).collect()
     }
@@ -145,7 +146,7 @@ fn add_newest(
                 found.backups.rejected.push(RejectedBackup {
                     path: newest.backup.path,
                     stream: Some(newest.stream),
-                    kind: Kind::BackupUnusable,
+                    flaw: BackupFlaw::Unusable,
                     reason,
                 });
                 continue;

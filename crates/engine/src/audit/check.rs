@@ -6,13 +6,14 @@ use super::backups::Backup;
 use super::coverage::{BackupCoverage, age, coverage, messages_since};
 use super::dismissal::is_dismissed;
 use super::facts::{Facts, StreamFacts};
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use super::replica_counts::Agreement;
 use super::rules::{DEFAULT_MAX_AGE, Rules};
 use super::text::{names, size, span_text};
 use super::{check_consumers, check_regions, check_servers, check_upstreams};
 use crate::continuity::first_time_ns;
 use lifeboat_client::internal::PeerInfo;
+use lifeboat_model::internal::finding::Severity;
 use lifeboat_model::internal::{count, parse_time_ns};
 
 /// Checks the collected state. The worst findings come first.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::check_obstacles::check_obstacles;
-use super::finding::Severity::{Critical, Note, Warning};
 use super::obstacles::find_obstacles;
 use super::system::{SystemFinding, SystemKind};
 use crate::copies::StreamKey;
 use crate::survey::{Health, Placement, Quorum, RollCall, SeenStream, Survey};
+use lifeboat_model::internal::finding::Severity::{Critical, Note, Warning};
 use lifeboat_model::internal::{SystemFilter, count};
 
 /// How well a stream survives further failures.

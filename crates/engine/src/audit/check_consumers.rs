@@ -1,10 +1,11 @@
 //! Checks the consumers of a stream.
 
 use super::facts::StreamFacts;
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use crate::links::Lead;
 use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_model::internal::config::{ConsumerConfig, RetentionPolicy};
+use lifeboat_model::internal::finding::Severity;
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     for name in &stream.unresponsive_consumers {

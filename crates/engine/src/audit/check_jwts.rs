@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
-use super::finding::Severity::{Critical, Warning};
 use super::system::SystemFinding;
 use super::system::SystemKind::{AccountMissing, JwtOutdated};
 use super::system_backups::SystemBackups;
 use crate::survey::{Health, Resolver, Survey, SystemConnection, UNLISTED_JWTS};
 use lifeboat_client::internal::Result;
 use lifeboat_model::internal::SystemFilter;
+use lifeboat_model::internal::finding::Severity::{Critical, Warning};
 
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
 const EXPIRED: &str =

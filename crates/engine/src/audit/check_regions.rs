@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use super::facts::{Facts, StreamFacts};
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use super::upstreams::{MirrorProgress, Upstream};
 use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::Severity;
 
 pub(super) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     let mut note = |stream: &StreamFacts, detail| {

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::backups::BackupFlaw;
 use super::facts::Facts;
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use super::text::{names, span_text};
+use lifeboat_model::internal::finding::Severity;
 
 pub(super) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     // The servers of a cluster usually have the same configuration, so group them into one finding.
@@ -29,7 +31,7 @@ pub(super) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     }
     for rejected in facts.backups.iter().flat_map(|backups| &backups.rejected) {
         // Users expect sealed backups to be usable.
-        let severity = if rejected.kind == Kind::BackupUnusable {
+        let severity = if rejected.flaw == BackupFlaw::Unusable {
             Severity::Warning
         } else {
             Severity::Note
@@ -39,7 +41,7 @@ pub(super) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
             rejected.path.display(),
             rejected.reason
         );
-        let mut finding = Finding::new(severity, rejected.kind, detail);
+        let mut finding = Finding::new(severity, kind_of(rejected.flaw), detail);
         finding.stream.clone_from(&rejected.stream);
         findings.push(finding);
     }
@@ -51,5 +53,15 @@ pub(super) fn sync_note(facts: &Facts, node: Option<&str>) -> String {
     match node.and_then(|node| *delays?.get(node)?) {
         Some(delay) => format!("; written to disk every {}", span_text(delay)),
         None => String::new(),
+    }
+}
+
+fn kind_of(flaw: BackupFlaw) -> Kind {
+    match flaw {
+        BackupFlaw::Unsealed => Kind::BackupUnsealed,
+        BackupFlaw::Unfinished => Kind::BackupUnfinished,
+        BackupFlaw::Unusable => Kind::BackupUnusable,
+        BackupFlaw::Replaced => Kind::BackupReplaced,
+        BackupFlaw::OfEarlierStream => Kind::BackupOfEarlierStream,
     }
 }

@@ -1,9 +1,10 @@
 //! Checks whether a mirror, or a stream with sources, receives the messages of its upstreams.
 
 use super::facts::StreamFacts;
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use super::text::span_text;
 use crate::links::{Contact, Link};
+use lifeboat_model::internal::finding::Severity;
 
 pub(super) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     let mut warn = |kind, detail| {

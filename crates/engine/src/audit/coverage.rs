@@ -5,9 +5,6 @@ use std::time::Duration;
 use super::backups::Backup;
 use super::facts::{Facts, StreamFacts};
 use super::rules::{DEFAULT_MAX_AGE, Rules};
-use crate::continuity::first_time_ns;
-use lifeboat_model::internal::continuity::{LastCopied, Mark, UpstreamStart};
-use lifeboat_model::internal::parse_time_ns;
 
 /// How well backups cover a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +53,7 @@ pub fn coverage<'a>(facts: &'a Facts, stream: &StreamFacts, rules: &Rules) -> Ba
     let last_seq = stream.info.as_ref().map(|info| info.state.last_seq);
     if last_seq.is_some_and(|last_seq| last_seq < backup.last_sequence) {
         BackupCoverage::Ahead(backup)
-    } else if is_of_earlier_stream(backup, stream) {
+    } else if stream.running().is_successor_of(backup) {
         BackupCoverage::OfEarlierStream(backup)
     } else if is_too_old(backup, last_seq, rules) {
         BackupCoverage::Stale(backup)
@@ -71,27 +68,6 @@ fn is_too_old(backup: &Backup, last_sequence: Option<u64>, rules: &Rules) -> boo
         .max_age
         .or(has_newer_messages.then_some(DEFAULT_MAX_AGE));
     max_age.is_some_and(|max_age| age(backup, rules) > max_age)
-}
-
-/// Whether the state of a stream alone shows that a backup is not of it.
-pub(super) fn contradicts(backup: &Backup, stream: &StreamFacts) -> bool {
-    let is_ahead =
-        (stream.info.as_ref()).is_some_and(|info| info.state.last_seq < backup.last_sequence);
-    is_ahead || is_of_earlier_stream(backup, stream)
-}
-
-/// Whether the stream was created after the backup, and not restored from it: then its first message is older.
-fn is_of_earlier_stream(backup: &Backup, stream: &StreamFacts) -> bool {
-    let Some(info) = &stream.info else {
-        return false;
-    };
-    let start = UpstreamStart {
-        created_ns: info.created.as_deref().and_then(parse_time_ns),
-        first: first_time_ns(info).map(|time_ns| Mark::new(info.state.first_seq, time_ns)),
-    };
-    // A backup relates to its stream as a mirror does to its upstream.
-    let taken_ns = backup.taken_at.unix_timestamp_nanos().try_into().ok();
-    LastCopied::at(backup.last_sequence, taken_ns).predates(start)
 }
 
 /// Returns the age of a backup, or zero if its time is in the future.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::backups::Backups;
 use super::replica_counts::{Agreement, ReplicaComparison, align_expiry, is_fork};
+use super::running_stream::RunningStream;
 use super::unchecked::Unchecked;
 use super::upstreams::Upstream;
 use crate::survey::Replica;
@@ -69,6 +70,15 @@ impl Facts {
 }
 
 impl StreamFacts {
+    pub(super) fn running(&self) -> RunningStream<'_> {
+        RunningStream {
+            name: &self.name,
+            info: self.info.as_ref(),
+            consumers: &self.consumers,
+            unresponsive_consumers: &self.unresponsive_consumers,
+        }
+    }
+
     /// Returns the configured number of replicas. `None` without a response.
     pub fn replicas(&self) -> Option<u64> {
         Some(self.info.as_ref()?.settings().replicas())

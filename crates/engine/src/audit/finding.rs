@@ -2,50 +2,7 @@
 
 use serde::Serialize;
 
-/// The severity of a finding.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Severity {
-    /// Information without a problem.
-    Note,
-    /// A problem that does not lose data when one node fails.
-    Warning,
-    /// Data that is lost or unavailable, or would be lost if one node failed.
-    Critical,
-}
-
-/// Declares the kinds of findings. The topic of each has its name and its description.
-macro_rules! kinds {
-    ($(#[$attribute:meta])* $name:ident { $($kind:ident = $topic:ident,)* }) => {
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
-        $(#[$attribute])*
-        #[serde(rename_all = "kebab-case")]
-        pub enum $name {
-            $(#[doc = concat!("See [`", stringify!($topic), "`](lifeboat_model::internal::finding::topics::", stringify!($topic), ").")]
-            $kind,)*
-        }
-
-        impl $name {
-            /// The topics of all kinds.
-            pub const TOPICS: &[lifeboat_model::internal::finding::Topic] = &[$(Self::$kind.topic()),*];
-
-            /// Returns its topic.
-            pub const fn topic(self) -> lifeboat_model::internal::finding::Topic {
-                match self {
-                    $(Self::$kind => lifeboat_model::internal::finding::topics::$topic,)*
-                }
-            }
-        }
-
-        impl std::fmt::Display for $name {
-            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str(self.topic().name())
-            }
-        }
-    };
-}
-
-pub(super) use kinds;
+use lifeboat_model::internal::finding::{Severity, kinds};
 
 kinds! {
     /// The kind of a finding.
@@ -130,22 +87,5 @@ impl Finding {
     pub(super) fn with_consumer(mut self, consumer: &str) -> Self {
         self.consumer = Some(consumer.to_owned());
         self
-    }
-}
-
-impl Severity {
-    /// Parses the name of a severity.
-    pub fn named(name: &str) -> Option<Self> {
-        let all = [Self::Note, Self::Warning, Self::Critical];
-        all.into_iter().find(|severity| severity.name() == name)
-    }
-
-    /// Returns the name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Note => "note",
-            Self::Warning => "warning",
-            Self::Critical => "critical",
-        }
     }
 }

@@ -2,12 +2,12 @@
 
 use semver::Version;
 
-use super::finding::Severity;
 use super::text::{names, size};
 use crate::copies::StreamKey;
 use crate::survey::{Health, Room, SeenStream, Survey};
 use lifeboat_client::internal::{AccountTotals, Usage};
 use lifeboat_model::internal::config::Storage;
+use lifeboat_model::internal::finding::Severity;
 
 /// The shares of a limit, in percent, from which on an obstacle is a warning, and critical.
 const ALMOST_FULL: u128 = 90;

@@ -12,13 +12,13 @@ use super::absence::{Absence, AbsenceKind};
 use super::backups::{Backup, BackupContent};
 use super::confirmation::Extent;
 use super::dismissal::acceptance_of;
-use super::facts::StreamFacts;
-use super::finding::Severity;
 use super::omission::{Omission, Remedy};
 use super::reader::Reader;
+use super::running_stream::RunningStream;
 use crate::backup::Baseline;
 use crate::links::is_set_back;
 use lifeboat_model::internal::accident::{Accident, Damage, Figure, Period};
+use lifeboat_model::internal::finding::Severity;
 use lifeboat_model::internal::{Identity, count};
 
 /// The most earlier backups of a stream whose keys and copies are compared.
@@ -79,7 +79,7 @@ impl<'a> Pair<'a> {
         }
     }
 
-    pub(super) async fn compare(self, stream: Option<&'a StreamFacts>) -> Comparison {
+    pub(super) async fn compare(self, stream: Option<RunningStream<'a>>) -> Comparison {
         let mut result = Comparison {
             stream: self.name.to_owned(),
             ..Comparison::default()
@@ -118,8 +118,8 @@ impl<'a> Pair<'a> {
         result
     }
 
-    async fn compare_existing(self, stream: &'a StreamFacts, result: &mut Comparison) {
-        let Some(info) = stream.info.as_ref().filter(|info| info.is_from_leader()) else {
+    async fn compare_existing(self, stream: RunningStream<'a>, result: &mut Comparison) {
+        let Some(info) = stream.info.filter(|info| info.is_from_leader()) else {
             return;
         };
         if let Reader::Account { login, .. } = self.reader

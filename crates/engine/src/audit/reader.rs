@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::facts::StreamFacts;
+use super::running_stream::RunningStream;
 use crate::continuity::{Inquiry, full_copies, sight_stream, workers_of};
 use crate::copies::StreamKey;
 use crate::survey::Survey;
@@ -70,8 +70,8 @@ impl<'a> Reader<'a> {
         Self::Account { login, name: None }
     }
 
-    pub(super) fn inquire(self, stream: &StreamFacts, info: &'a StreamInfo) -> Inquiry<'a> {
-        let copies = full_copies(&stream.consumers);
+    pub(super) fn inquire(self, stream: RunningStream<'_>, info: &'a StreamInfo) -> Inquiry<'a> {
+        let copies = full_copies(stream.consumers);
         let mut inquiry = match self {
             Self::Account { login, .. } => Inquiry::new(
                 Some(login),
@@ -82,8 +82,8 @@ impl<'a> Reader<'a> {
         };
         inquiry.stream.workers = Some(workers_of(
             &ConsumerList {
-                infos: stream.consumers.clone(),
-                unresponsive: stream.unresponsive_consumers.clone(),
+                infos: stream.consumers.to_vec(),
+                unresponsive: stream.unresponsive_consumers.to_vec(),
             },
             info,
         ));

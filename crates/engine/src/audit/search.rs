@@ -10,9 +10,8 @@ use std::time::Instant;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::backups::{AccountBackups, Backup, Candidate, RejectedBackup};
+use super::backups::{AccountBackups, Backup, BackupFlaw, Candidate, RejectedBackup};
 use super::candidates::{Candidates, Reading, SALVAGE, read_earlier_gaps};
-use super::finding::Kind;
 use crate::backup::Baseline;
 use lifeboat_archive::internal::offline::{
     AccountFiles, BackupFiles, Manifest, OfflineError, SystemFiles, SystemRecord,
@@ -155,7 +154,7 @@ impl Search {
         let name = directory.file_name().unwrap_or_default();
         if name.to_string_lossy().starts_with(PARTIAL_PREFIX) {
             let reason = "the backup was interrupted or is in progress";
-            return self.reject(directory, None, Kind::BackupUnfinished, &reason);
+            return self.reject(directory, None, BackupFlaw::Unfinished, &reason);
         }
         let layout = BackupLayout::at(directory);
         if layout.manifest().exists() || layout.metadata().exists() || !layout.formats().is_empty()
@@ -171,7 +170,7 @@ impl Search {
         }
         let entries = match fs::read_dir(directory) {
             Ok(entries) => entries,
-            Err(error) => return self.reject(directory, None, Kind::BackupUnusable, &error),
+            Err(error) => return self.reject(directory, None, BackupFlaw::Unusable, &error),
         };
         let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
         paths.sort_unstable();
@@ -194,32 +193,32 @@ impl Search {
                 self.unsupported.get_or_insert(error);
                 return;
             }
-            Err(error) => return self.reject(path, None, Kind::BackupUnusable, &error),
+            Err(error) => return self.reject(path, None, BackupFlaw::Unusable, &error),
         };
         let stream = files.stream().map(str::to_owned);
         let Some(manifest) = &files.manifest else {
             let reason = "the backup has no manifest, so it may be incomplete";
-            return self.reject(path, stream, Kind::BackupUnsealed, &reason);
+            return self.reject(path, stream, BackupFlaw::Unsealed, &reason);
         };
         let stream = Some(manifest.stream.clone());
         if !manifest.proves_completeness() {
             let reason = "the backup was converted from one without a manifest";
-            return self.reject(path, stream, Kind::BackupUnsealed, &reason);
+            return self.reject(path, stream, BackupFlaw::Unsealed, &reason);
         }
         if manifest.replaced {
             let reason = "a restore created the backup before it replaced the stream";
-            return self.reject(path, stream, Kind::BackupReplaced, &reason);
+            return self.reject(path, stream, BackupFlaw::Replaced, &reason);
         }
         if let Some(defect) = files.defects.iter().find(|defect| defect.is_damage()) {
             let reason = format!("{defect}; {SALVAGE}");
-            return self.reject(path, stream, Kind::BackupUnusable, &reason);
+            return self.reject(path, stream, BackupFlaw::Unusable, &reason);
         }
         if let Some(reason) = check_archive_size(layout, manifest) {
-            return self.reject(path, stream, Kind::BackupUnusable, &reason);
+            return self.reject(path, stream, BackupFlaw::Unusable, &reason);
         }
         let Ok(taken_at) = OffsetDateTime::parse(&manifest.taken_at, &Rfc3339) else {
             let reason = "the manifest contains no valid time";
-            return self.reject(path, stream, Kind::BackupUnusable, &reason);
+            return self.reject(path, stream, BackupFlaw::Unusable, &reason);
         };
         let backup = Backup {
             path: path.to_owned(),
@@ -236,11 +235,17 @@ impl Search {
         });
     }
 
-    fn reject(&mut self, path: &Path, stream: Option<String>, kind: Kind, reason: &dyn Display) {
+    fn reject(
+        &mut self,
+        path: &Path,
+        stream: Option<String>,
+        flaw: BackupFlaw,
+        reason: &dyn Display,
+    ) {
         self.found.rejected.push(RejectedBackup {
             path: path.to_owned(),
             stream,
-            kind,
+            flaw,
             reason: reason.to_string(),
         });
     }

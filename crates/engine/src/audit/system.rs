@@ -9,10 +9,10 @@ use futures_util::future::BoxFuture;
 use serde::Serialize;
 
 use super::facts::{Facts, StreamFacts};
-use super::finding::{Severity, kinds};
 use super::settling::PACE;
 use crate::survey::{Quorum, Watched, watch};
 use lifeboat_client::internal::{Connection, MetaGroup, PeerInfo, RequestError};
+use lifeboat_model::internal::finding::{Severity, kinds};
 
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);

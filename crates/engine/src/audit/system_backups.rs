@@ -10,11 +10,10 @@ use time::OffsetDateTime;
 
 use super::absence::{Absence, AbsenceKind};
 use super::absences::find_absences;
-use super::backups::{AccountBackups, Backup, BackupContent, Backups, RejectedBackup};
+use super::backups::{AccountBackups, Backup, BackupContent, BackupFlaw, Backups, RejectedBackup};
 use super::candidates::{Reading, read_earlier_gaps};
 use super::confirmation::Confirmation;
 use super::facts::Facts;
-use super::finding::Kind;
 use super::omission::UNDECIDED;
 use super::pair::MAX_EARLIER_READS;
 use super::reader::Reader;
@@ -186,7 +185,7 @@ impl SavedAccount {
         let Backups { newest, rejected } = &self.found.backups;
         let unusable = rejected
             .iter()
-            .filter(|one| one.kind == Kind::BackupUnusable);
+            .filter(|one| one.flaw == BackupFlaw::Unusable);
         let losses = unusable.filter_map(|one| {
             let name = one.stream.as_ref().filter(|name| names.matches(name))?;
             let is_known = newest.contains_key(name)
@@ -331,12 +330,12 @@ impl SystemBackups {
                     .get(stream)
                     .is_some_and(|one| one.taken_at.unix_timestamp() >= began)
                     || rejected.iter().any(|one| {
-                        one.stream.as_ref() == Some(stream) && one.kind == Kind::BackupUnusable
+                        one.stream.as_ref() == Some(stream) && one.flaw == BackupFlaw::Unusable
                     });
                 rejected.extend((!is_known).then(|| RejectedBackup {
                     path: location.to_owned(),
                     stream: Some(stream.clone()),
-                    kind: Kind::BackupUnusable,
+                    flaw: BackupFlaw::Unusable,
                     reason: format!(
                         "it lacks stream {}/{stream}, which was not saved or was removed",
                         system.record.accounts[id].name

@@ -12,11 +12,12 @@ use super::backups::{Backup, Backups};
 use super::check::check;
 use super::coverage::{BackupCoverage, coverage, messages_since};
 use super::facts::{Facts, StreamFacts};
-use super::finding::{Finding, Kind, Severity};
+use super::finding::{Finding, Kind};
 use super::rules::Rules;
 use super::upstreams::{MirrorProgress, Upstream};
 use crate::survey::Replica;
 use lifeboat_client::internal::{ReplicaState, UpstreamInfo};
+use lifeboat_model::internal::finding::Severity;
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 

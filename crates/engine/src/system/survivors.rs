@@ -2,7 +2,7 @@
 
 use glob::Pattern;
 
-use crate::audit::{Lack, StreamFacts, describe_lacks, find_backups_of};
+use crate::audit::{Lack, RunningStream, describe_lacks, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
 use crate::copies::StreamKey;
 use crate::survey::Survey;
@@ -41,7 +41,7 @@ pub(super) async fn check_skipped(
     );
     let found =
         run_blocking(move || find_backups_of(&Origin::default(), &paths, &names, None)).await??;
-    let mut streams = Vec::new();
+    let mut reports = Vec::new();
     for name in skipped {
         let info = connection
             .leader_info(&name)
@@ -53,13 +53,17 @@ pub(super) async fn check_skipped(
             .map_err(BackupError::request(format!(
                 "listing the consumers of {name}"
             )))?;
-        streams.push(StreamFacts {
-            consumers: consumers.infos,
-            name,
-            info: Some(info),
-            ..StreamFacts::default()
-        });
+        reports.push((info, consumers.infos));
     }
+    let streams: Vec<_> = reports
+        .iter()
+        .map(|(info, consumers)| RunningStream {
+            name: info.name(),
+            info: Some(info),
+            consumers,
+            unresponsive_consumers: &[],
+        })
+        .collect();
     for (stream, lack) in describe_lacks(connection, &streams, &found).await {
         plan.reject(&stream, match lack {
             Lack::Found(what) => format!("it exists, but differs from its backup ({what}); use --if-exists replace with --include, or --exclude it"),

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use super::outage::{Basis, Need};
 use super::result::{Case, Condition};
 use super::situation::Situation;
-use crate::audit::{Backup, Severity};
+use crate::audit::Backup;
 use crate::copies::StreamKey;
 use crate::survey::Placement;
+use lifeboat_model::internal::finding::Severity;
 
 pub(super) type Findings = BTreeMap<StreamKey, Finding>;
 

@@ -15,8 +15,7 @@ use super::situation::{
     AccountLogins, Situation, SourceProgress, find_differences, lacks_meta_quorum,
 };
 use crate::audit::{
-    Obstacle, Severity, SystemBackups, TierCheck, account_names, find_obstacles, read_settings,
-    starts_of,
+    Obstacle, SystemBackups, TierCheck, account_names, find_obstacles, read_settings, starts_of,
 };
 use crate::backup::{BackupError, Result, for_each_account};
 use crate::copies::StreamKey;
@@ -27,6 +26,7 @@ use crate::survey::{
 };
 use lifeboat_client::internal::{Connection, StreamInfo};
 use lifeboat_model::internal::did_you_mean;
+use lifeboat_model::internal::finding::Severity;
 
 /// The least time of a single request, and of the requests after the last survey. Both grow with the time limit.
 const REQUEST_WITHIN: Duration = Duration::from_millis(2500);

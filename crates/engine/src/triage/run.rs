@@ -14,7 +14,7 @@ use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verd
 use super::server_steps::find_server_steps;
 use super::situation::Situation;
 use super::wording::word;
-use crate::audit::{Facts, Kind, SystemBackups, Unchecked, describe_hidden_obstacles};
+use crate::audit::{BackupFlaw, Facts, SystemBackups, Unchecked, describe_hidden_obstacles};
 use crate::backup::Result;
 use crate::survey::SystemConnection;
 use lifeboat_model::internal::count;
@@ -247,7 +247,7 @@ fn note_gaps_of_backups(situation: &Situation, backups: &SystemBackups, facts: &
     let found = || backups.accounts.values().map(|one| &one.found);
     for damaged in found()
         .flat_map(|one| &one.backups.rejected)
-        .filter(|one| one.kind == Kind::BackupUnusable)
+        .filter(|one| one.flaw == BackupFlaw::Unusable)
     {
         let part =
             (damaged.stream.as_ref()).map_or_else(String::new, |name| format!("stream {name} of "));

@@ -3,8 +3,8 @@
 use super::Pair;
 use crate::audit::absence::{Absence, AbsenceKind};
 use crate::audit::dismissal::acceptance_of;
-use crate::audit::facts::StreamFacts;
 use crate::audit::reader::Reader;
+use crate::audit::running_stream::RunningStream;
 use crate::backup::{ConsumerSite, PositionLoss};
 use lifeboat_client::internal::{ConsumerInfo, StreamInfo};
 use lifeboat_model::internal::accident::Damage;
@@ -16,7 +16,7 @@ impl Pair<'_> {
     pub(super) async fn compare_consumers(
         self,
         pairs: &[Self],
-        stream: &StreamFacts,
+        stream: RunningStream<'_>,
         sighting: &Sighting,
         continued: Option<&StreamInfo>,
     ) -> Vec<Absence> {
@@ -39,7 +39,7 @@ impl Pair<'_> {
     async fn find_differences(
         self,
         pairs: &[Self],
-        stream: &StreamFacts,
+        stream: RunningStream<'_>,
         sighting: &Sighting,
         continued: Option<&StreamInfo>,
     ) -> Vec<Absence> {
@@ -147,7 +147,7 @@ impl Pair<'_> {
         acceptance_of(&format!("{}/{consumer}", self.reader.label(self.name)))
     }
 
-    async fn find_lost_consumers(self, pairs: &[Self], stream: &StreamFacts) -> Vec<Absence> {
+    async fn find_lost_consumers(self, pairs: &[Self], stream: RunningStream<'_>) -> Vec<Absence> {
         let find_among = |names: &[String]| {
             let absences = pairs.iter().flat_map(|pair| {
                 let lacking = pair.baseline.lacking_consumers(self.name, names.iter());
@@ -158,7 +158,7 @@ impl Pair<'_> {
             });
             absences.collect::<Vec<_>>()
         };
-        let mut listed = stream.unresponsive_consumers.clone();
+        let mut listed = stream.unresponsive_consumers.to_vec();
         listed.extend(
             stream
                 .consumers

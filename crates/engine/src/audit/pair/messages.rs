@@ -4,11 +4,10 @@ use super::incidents::{RestoreTrace, Standing, judge_incident};
 use super::{Comparison, MAX_EARLIER_READS, Pair};
 use crate::audit::absence::Absence;
 use crate::audit::confirmation::Extent;
-use crate::audit::coverage::contradicts;
-use crate::audit::facts::StreamFacts;
 use crate::audit::omission::{Omission, Remedy};
 use crate::audit::reader::Reader;
 use crate::audit::remainder::Remainder;
+use crate::audit::running_stream::RunningStream;
 use crate::continuity::{Inquiry, Verdict};
 use lifeboat_client::internal::StreamInfo;
 use lifeboat_model::internal::accident::Damage;
@@ -99,7 +98,7 @@ impl Outcome<'_> {
 impl<'a> Pair<'a> {
     pub(super) async fn compare_messages(
         self,
-        stream: &StreamFacts,
+        stream: RunningStream<'_>,
         info: &'a StreamInfo,
         result: &mut Comparison,
     ) {
@@ -115,7 +114,7 @@ impl<'a> Pair<'a> {
         result
             .omissions
             .extend(failures.map(|(probe, unread)| Omission::of_failure(*probe, *unread)));
-        result.is_void = newest.has_other_history() && !contradicts(self.backup, stream);
+        result.is_void = newest.has_other_history() && !stream.contradicts(self.backup);
         result.absences.extend(self.find_orphan(&inquiry.stream));
         result
             .absences
