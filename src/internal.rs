@@ -12,14 +12,6 @@ pub mod html_report {
     pub use crate::html_report::*;
 }
 
-pub mod matrix {
-    pub use crate::matrix::*;
-}
-
 pub mod report {
     pub use crate::report::*;
-}
-
-pub mod scenario {
-    pub use crate::scenario::*;
 }

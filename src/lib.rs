@@ -4,16 +4,6 @@
 
 // From plain values up to the command line.
 
-mod compat;
-mod model;
-mod scenario;
-mod scheduler;
-
-mod matrix;
-
-mod explore;
-mod lab;
-
 mod report;
 
 mod html_report;
@@ -23,9 +13,6 @@ mod command;
 mod exit;
 mod ui;
 
-mod qualify;
-mod service;
-
 #[doc(hidden)]
 pub mod internal;
 
@@ -33,7 +20,7 @@ use std::io;
 use std::process::ExitCode;
 
 use lifeboat_check::checker;
-use lifeboat_drill::internal::{drill, environment, restore_test, spec, steps};
+use lifeboat_drill::internal::{drill, environment, restore_test, steps};
 
 /// The recorded events of a drill.
 pub mod history {

@@ -8,11 +8,12 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, Sub
 use serde_json::{Map, Value};
 
 use super::{RuntimeArgs, ServerArgs, lab_help};
-use crate::model::quote;
-use crate::scenario::{
-    FieldDocumentation, StepDocumentation, TypedStep, ValueKind, describe_steps,
+use lifeboat_drill::internal::model::quote;
+use lifeboat_drill::internal::scenario::TypedStep;
+use lifeboat_lab::internal::scenario::{
+    FieldDocumentation, StepDocumentation, ValueKind, describe_steps,
 };
-use crate::spec::notation::parse_value;
+use lifeboat_spec::internal::parse_value;
 
 /// The kind of a field with a shell command.
 const COMMAND: &str = "command";

@@ -10,8 +10,8 @@ use clap::{ArgGroup, Args, ValueEnum};
 use lifeboat_model::internal::parse_duration;
 
 use super::{Reports, ServerArgs};
-use crate::service::ServiceDrill;
-use crate::spec::{Dependency, OrderTemplate};
+use lifeboat_lab::internal::service::ServiceDrill;
+use lifeboat_spec::internal::{Dependency, OrderTemplate};
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("orders").required(true).args(["send", "drive"])))]

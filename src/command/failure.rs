@@ -12,15 +12,15 @@ use tokio::task::JoinError;
 use crate::drill::DrillError;
 use crate::exit::Exit;
 use crate::html_report::HtmlReportError;
-use crate::lab::{ClientError, RuntimeDirError, ServeError};
 use crate::restore_test::RestoreTestError;
-use crate::spec::Diagnostic;
 use lifeboat_archive::internal::ArchiveError;
 use lifeboat_archive::internal::offline::OfflineError;
 use lifeboat_check::compat::remarks::is_about_newer_format;
 use lifeboat_check::format::NewerFormat;
 use lifeboat_client::internal::{ContextError, RequestError};
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_lab::internal::lab::{ClientError, RuntimeDirError, ServeError};
+use lifeboat_spec::internal::Diagnostic;
 
 #[derive(Debug)]
 pub(crate) struct Failure {

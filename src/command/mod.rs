@@ -48,8 +48,8 @@ use crate::cli::{
 use crate::exit::Exit;
 use crate::ui;
 use lifeboat_archive::internal::offline::remove_unfinished;
-use lifeboat_engine::internal::backup::BucketKind;
 use lifeboat_model::internal::NameFilter;
+use lifeboat_repair::internal::BucketKind;
 
 type Outcome = Result<Exit, Failure>;
 

@@ -19,7 +19,7 @@ use crate::cli::{Allow, Connect, DrillBackupArgs, FromRepo, Output, Republish};
 use crate::report::tally::{with_tally_json, with_tally_text};
 use crate::report::{republish_findings, republish_json, republish_text};
 use crate::ui::TransferProgress;
-use lifeboat_engine::internal::backup::{Republication, RepublishOptions, republish};
+use lifeboat_repair::internal::{Republication, RepublishOptions, republish};
 
 /// What `republish` has in common with the restores of keys and objects.
 pub(super) struct Repair<'a> {

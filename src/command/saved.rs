@@ -13,12 +13,13 @@ use super::offline::run_with_progress;
 use super::repo_place::{location_of, open_system};
 use lifeboat_archive::internal::files::{is_repository, is_system_repository};
 use lifeboat_archive::internal::offline::OfflineError;
-use lifeboat_engine::internal::audit::{
-    Backup, BackupContent, BackupFlaw, Confirmation, ConfirmationFile, RejectedBackup,
-    SavedAccount, SystemBackups, find_backups_of,
-};
 use lifeboat_engine::internal::backup::for_each_account;
+use lifeboat_engine::internal::losses::{
+    Backup, BackupContent, BackupFlaw, Confirmation, ConfirmationFile, RejectedBackup,
+    find_backups_of,
+};
 use lifeboat_model::internal::{Identity, NameFilter, Origin};
+use lifeboat_triage::internal::audit::{SavedAccount, SystemBackups};
 
 const LATE: &str = "it was not read in time; raise --time-limit";
 

@@ -12,9 +12,10 @@ use crate::exit::Exit;
 use crate::report::tally::TallyRow;
 use crate::ui;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::backup::{
-    AccountRestoreSummary, AccountTally, Beginning, Count, Lack, Relatives, Republication,
-    RestoreSummary, SavedSource, SourceKind, TallyRequest,
+use lifeboat_engine::internal::backup::{AccountRestoreSummary, RestoreSummary};
+use lifeboat_repair::internal::{
+    AccountTally, Beginning, Count, Lack, Relatives, Republication, SavedSource, SourceKind,
+    TallyRequest,
 };
 
 /// A repair that has begun.

@@ -7,8 +7,8 @@ use super::{Failure, connect};
 use crate::cli::{AnyLogins, SystemConnect};
 use crate::exit::Exit;
 use lifeboat_client::internal::{ConnectSettings, Connection, Login};
-use lifeboat_engine::internal::audit::SystemBackups;
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
+use lifeboat_triage::internal::audit::SystemBackups;
 
 pub(super) enum Target {
     Account {

@@ -8,14 +8,14 @@ use serde::de::DeserializeOwned;
 use super::error::HtmlReportError;
 use super::logs::NodeLog;
 use crate::checker::{LoadedHistory, Run};
-use crate::compat::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
-use crate::explore::{Exploration, FILE as EXPLORATION_FILE};
-use crate::matrix::{Results, SkipList, SkippedDrill, Table, read_skipped};
 use crate::restore_test::RestoreTest;
-use crate::scenario::{Scenario, load_unfinished};
 use lifeboat_archive::internal::files;
 use lifeboat_check::format::check_format_up_to;
 use lifeboat_drill::internal::compat::words::stored_name;
+use lifeboat_drill::internal::scenario::{Scenario, load_unfinished};
+use lifeboat_lab::internal::compat::{EXPLORATION, Layout, MATRIX, RESTORE_TEST, RUN_RECORD};
+use lifeboat_lab::internal::explore::{Exploration, FILE as EXPLORATION_FILE};
+use lifeboat_lab::internal::matrix::{Results, SkipList, SkippedDrill, Table, read_skipped};
 
 const HISTORY: &str = "history.jsonl";
 

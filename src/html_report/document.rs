@@ -9,7 +9,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::format::{result_class, result_symbol};
 use super::plot_style;
-use crate::model::{TestResult, quote};
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::model::quote;
 
 /// The styles of all reports: light and dark, for narrow and wide screens, and for print.
 const STYLE: &str = include_str!("report.css");

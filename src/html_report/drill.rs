@@ -1,7 +1,7 @@
 //! The report of a drill run.
 
-use lifeboat_drill::internal::access::remove_secrets;
 use lifeboat_drill::internal::summary::{KUBERNETES, port_forward_note};
+use lifeboat_spec::internal::access::remove_secrets;
 use maud::{Html, html};
 
 use super::artifacts::RunArtifacts;
@@ -15,11 +15,11 @@ use crate::checker::{
     losses as find_losses,
 };
 use crate::drill::rules;
-use crate::matrix::RetestedFailure;
-use crate::model::TestResult;
 use crate::report::headline;
-use crate::scenario::Catalog;
 use lifeboat_check::history::{Event, StepResult, TimedEvent};
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::scenario::Catalog;
+use lifeboat_lab::internal::matrix::RetestedFailure;
 
 /// The parameters of a run.
 #[derive(Default)]

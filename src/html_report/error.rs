@@ -3,8 +3,8 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::matrix::ResultsError;
 use lifeboat_check::history::HistoryError;
+use lifeboat_lab::internal::matrix::ResultsError;
 
 /// A failure to read artifacts.
 #[derive(Debug, thiserror::Error)]

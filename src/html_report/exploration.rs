@@ -6,8 +6,8 @@ use maud::{Html, html};
 
 use super::document::{Document, fact, metric, table};
 use super::format::{number, pluralize};
-use crate::explore::{Exploration, ExploredDefect, Unfinished};
 use crate::report::rate_text;
+use lifeboat_lab::internal::explore::{Exploration, ExploredDefect, Unfinished};
 
 /// Renders the report.
 pub(super) fn render(found: &Exploration, path: &Path) -> Html {

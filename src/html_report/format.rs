@@ -5,7 +5,7 @@ use time::format_description::BorrowedFormatItem;
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 
-use crate::model::TestResult;
+use lifeboat_check::model::TestResult;
 
 /// Formats a duration with two digits below ten seconds, and with one above.
 pub(super) fn seconds(seconds: f64) -> String {

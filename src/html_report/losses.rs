@@ -193,7 +193,7 @@ fn draw(losses: &StreamLosses) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::TestResult;
+    use lifeboat_check::model::TestResult;
 
     fn losses(acknowledged: usize, lost: &[(usize, FindingKind)]) -> StreamLosses {
         let lost = lost.iter().map(|(order, shape)| LostMessage {

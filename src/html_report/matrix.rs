@@ -9,9 +9,9 @@ use maud::{Html, html};
 use super::document::{Document, fact};
 use super::format::{date, drill_id, optional_seconds, percent, pluralize};
 use super::{matrix_cell, matrix_changes};
-use crate::matrix::{Cell, Range, Row, SkippedDrill, Table};
-use crate::model::TestResult;
 use crate::report::{matrix_counts, skipped_count, skipped_lines};
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::matrix::{Cell, Range, Row, SkippedDrill, Table};
 
 /// Filters the drills.
 const SCRIPT: &str = include_str!("matrix.js");

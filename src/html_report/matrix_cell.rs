@@ -9,8 +9,8 @@ use super::format::{
     number, optional_seconds, pluralize, result_class, result_symbol, short_date, to_f64,
 };
 use super::plot_style::{Canvas, DrawResult, PlotStyle, svg};
-use crate::matrix::{Cell, KnownStatus, Row, RunSummary};
-use crate::model::TestResult;
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::matrix::{Cell, KnownStatus, Row, RunSummary};
 
 /// The size of a sparkline.
 const SPARKLINE: (u32, u32) = (200, 52);

@@ -3,8 +3,8 @@
 use maud::{Html, html};
 
 use super::format::{drill_id, pluralize};
-use crate::matrix::{ComparedDrill, Comparison, Table, Trend};
 use crate::report::comparison_counts;
+use lifeboat_lab::internal::matrix::{ComparedDrill, Comparison, Table, Trend};
 
 /// Renders the comparisons, the newest first.
 pub(super) fn section(table: &Table) -> Html {

@@ -8,7 +8,7 @@ use super::format::{number, optional_seconds};
 use super::losses;
 use crate::checker::{CheckReport, FindingKind, Metrics, RecoveryMetrics};
 use crate::drill::rules;
-use crate::model::TestResult;
+use lifeboat_check::model::TestResult;
 
 /// Renders the metrics of a run as tiles. Its evicted messages include the `consumed` ones.
 pub(super) fn section(report: &CheckReport, recovery: RecoveryMetrics, consumed: u64) -> Html {

@@ -6,8 +6,8 @@ use maud::{Html, html};
 
 use super::document::{Document, badge, table};
 use super::findings::with_code;
-use crate::qualify::{List, Qualification, StageVerdict};
-use crate::report::qualification::{DRILL_COLUMNS, Entry, Page, drill_cells};
+use crate::report::qualification::{DRILL_COLUMNS, Entry, Page, drill_cells, title_of};
+use lifeboat_lab::internal::qualify::{List, Qualification, StageVerdict};
 
 pub(crate) fn qualification_html(qualification: &Qualification) -> String {
     let title = format!("nats-server {} to {}", qualification.from, qualification.to);
@@ -23,7 +23,7 @@ pub(crate) fn qualification_html(qualification: &Qualification) -> String {
         },
         body: html! {
             @for (list, entries) in page.lists.iter().filter(|(_, entries)| !entries.is_empty()) {
-                h2 { (list.title()) }
+                h2 { (title_of(*list)) }
                 ul .findings {
                     @for entry in entries {
                         li .fail[*list == List::Breaks] .pass[*list == List::Fixed] { (render_entry(entry, directory)) }

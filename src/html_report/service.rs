@@ -6,7 +6,7 @@ use super::document::{Document, badge, table};
 use super::story;
 use crate::report::service::{COLUMNS, TEXT_COLUMNS, answer, cells, explain, gaps};
 use crate::report::service_calls;
-use crate::service::{ServiceResults, Verdict};
+use lifeboat_lab::internal::service::{ServiceResults, Verdict};
 
 pub(crate) fn service_html(results: &ServiceResults) -> String {
     let answer = answer(results);

@@ -7,10 +7,10 @@ use super::format::us_to_seconds;
 use crate::checker::{
     HistoryIndex, LoadedHistory, Model, WriteOutage, recovery_span, write_outage,
 };
-use crate::scenario::Scenario;
 use lifeboat_check::history::{
     AckOutcome, AppEvent, Event, PublishOutcome, StepResult, TimedEvent,
 };
+use lifeboat_drill::internal::scenario::Scenario;
 
 /// A second in microseconds.
 const SECOND: u64 = 1_000_000;
@@ -338,7 +338,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::scenario::load;
+    use lifeboat_drill::internal::scenario::load;
     use lifeboat_model::internal::Digest;
 
     fn at(at_us: u64, event: Event) -> TimedEvent {

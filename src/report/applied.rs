@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use lifeboat_engine::internal::config_files::{Action, ApplySummary, Plan, Step};
+use lifeboat_config::internal::{Action, ApplySummary, Plan, Step};
 
 pub(crate) fn applied_configs_text(
     directory: &Path,

@@ -3,13 +3,14 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use lifeboat_engine::internal::audit::{
-    Absence, Facts, Finding, Resilience, Rules, StreamFacts, SystemAudit, SystemFinding, Unchecked,
-    accidents_of, age, coverage, messages_since,
-};
+use lifeboat_engine::internal::losses::{Absence, accidents_of};
 use lifeboat_model::internal::accident::{Accident, order};
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::finding::{self, Allowances, Findings, Severity, Topic, topics};
+use lifeboat_triage::internal::audit::{
+    Facts, Finding, Resilience, Rules, StreamFacts, SystemAudit, SystemFinding, Unchecked, age,
+    coverage, messages_since,
+};
 
 /// A finished audit.
 pub(crate) struct AuditView<'a> {

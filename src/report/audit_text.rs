@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lifeboat_drill::internal::summary::fold_equal;
-use lifeboat_engine::internal::audit::{SystemAudit, Unchecked};
 use lifeboat_engine::internal::system::Quorum;
 use lifeboat_model::internal::accident::tell;
 use lifeboat_model::internal::finding::Severity;
 use lifeboat_model::internal::{count, list_names};
+use lifeboat_triage::internal::audit::{SystemAudit, Unchecked};
 
 use super::audit::{AuditReport, Row};
 use super::layout::Detail;

@@ -6,7 +6,7 @@ use comfy_table::ContentArrangement;
 use serde_json::{Value, json};
 
 use super::{align_right, text_table};
-use crate::scenario::{Scenario, Source};
+use lifeboat_drill::internal::scenario::{Scenario, Source};
 
 /// Titles of the groups of drills, by directory.
 const GROUPS: [(&str, &str); 15] = [

@@ -1,7 +1,7 @@
 //! Formats the comparison of two server versions as text and in Markdown.
 
 use super::markdown::escape;
-use crate::matrix::{Comparison, Table, Trend};
+use lifeboat_lab::internal::matrix::{Comparison, Table, Trend};
 
 /// Counts the drills of each trend, in one line.
 pub(crate) fn comparison_counts(comparison: &Comparison) -> String {

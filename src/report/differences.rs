@@ -7,7 +7,7 @@ use lifeboat_compare::{Answer, Comparison, Difference, Rank, Request, Side, Step
 use lifeboat_model::internal::count;
 use serde_json::{Value, json};
 
-use crate::model::quote_path;
+use lifeboat_drill::internal::model::quote_path;
 
 const FEW_SEQUENCES: u64 = 500;
 const CUT_SHORT: &str = "The time limit has ended the shrinking, so fewer steps may suffice.";

@@ -10,9 +10,10 @@ use semver::Version;
 use super::junit::to_xml;
 use super::markdown::{code_block, escape, markdown_table};
 use super::text_table;
-use crate::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
-use crate::model::{TestResult, quote_path};
-use crate::scenario::Source;
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::explore::{DefectSummary, Ending, ExploredDefect, Rate, Summary};
 use lifeboat_model::internal::count;
 
 /// How many reasons for inconclusive runs, and pieces of unfinished work, a summary lists.

@@ -10,11 +10,11 @@ use super::runs::RunsReport;
 use crate::checker::{
     AppMetrics, Coverage, DeliveryMetrics, Finding, RecoveryMetrics, Run, RunbookFailure,
 };
-use crate::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
-use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
-use crate::scenario;
 use lifeboat_check::format::{NEWEST, NEWEST_RESULT};
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::scenario;
+use lifeboat_lab::internal::matrix::{Comparison, RetestedFailure, SkippedDrill, Table};
 
 /// The document that `drill matrix --json` prints, and `matrix.json`. Track records have only `format`, `servers` and `rows`.
 #[derive(Debug, Serialize, JsonSchema)]

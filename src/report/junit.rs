@@ -7,8 +7,8 @@ use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, Te
 use super::printable::printable_in_file;
 use super::runs::RunsReport;
 use crate::checker::Run;
-use crate::matrix::SkippedDrill;
-use crate::model::TestResult;
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::matrix::SkippedDrill;
 
 impl RunsReport<'_> {
     /// Has a suite for each server version, and a test case for each run.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::cluster::{align_lines, cluster_lines, workload_lines};
 use crate::drill::StepStatus;
-use crate::lab::{LabStatus, StreamStatus, context_name};
-use crate::model::{quote, quote_path};
 use lifeboat_check::history::StepResult;
+use lifeboat_drill::internal::model::{quote, quote_path};
+use lifeboat_lab::internal::lab::{LabStatus, StreamStatus, context_name};
 
 /// The number of steps that are shown. Earlier ones are counted.
 const MAX_STEPS: usize = 6;

@@ -6,8 +6,8 @@ use comfy_table::{ContentArrangement, Table as TextTable};
 use super::comparison::{comparison_markdown, comparison_text};
 use super::markdown::{markdown_list, markdown_table};
 use super::skipped::{skipped_count, skipped_lines};
-use crate::matrix::{Cell, Change, KnownStatus, Row, SkippedDrill, Table};
-use crate::model::TestResult;
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::matrix::{Cell, Change, KnownStatus, Row, SkippedDrill, Table};
 
 /// Explains the marks in the cells.
 const LEGEND: &str = "! unexpected result   k known failure   s known failure in some runs   ~ different results   - not run";

@@ -16,11 +16,11 @@ use super::runs::RunsReport;
 use super::skipped::skipped_labels;
 use super::writer_status::{Target, WriterStatus};
 use crate::checker::Run;
-use crate::model::TestResult;
 use crate::restore_test::RestoreTest;
-use lifeboat_engine::internal::audit::{self, coverage, messages_since};
+use lifeboat_check::model::TestResult;
 use lifeboat_engine::internal::system::Quorum;
 use lifeboat_model::internal::finding::Severity;
+use lifeboat_triage::internal::audit::{self, coverage, messages_since};
 
 type Labels = Vec<(&'static str, String)>;
 type Gauges = Family<Labels, Gauge<f64, AtomicU64>>;

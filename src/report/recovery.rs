@@ -9,11 +9,11 @@ use super::layout::elapsed_text;
 use super::recovery_plan::{PlanReport, describe_gone};
 use super::tally::{TallyRow, tally_json, tally_text};
 use super::triage::brief_triage_text;
-use lifeboat_engine::internal::backup::Count;
-use lifeboat_engine::internal::triage::Triage;
-use lifeboat_engine::internal::triage::recovery::{Journal, StreamRecord};
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::list_names;
+use lifeboat_repair::internal::Count;
+use lifeboat_triage::internal::Triage;
+use lifeboat_triage::internal::recovery::{Journal, StreamRecord};
 
 /// What one run of a recovery has found and done.
 #[derive(Debug, Default)]

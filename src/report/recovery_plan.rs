@@ -5,11 +5,12 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use lifeboat_engine::internal::backup::{BackupError, Bounds, Change, Forecast};
-use lifeboat_engine::internal::triage::Triage;
-use lifeboat_engine::internal::triage::recovery::{StreamSources, StreamTask, StreamWork};
+use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_model::internal::accident::tell;
 use lifeboat_model::internal::{count, list_names};
+use lifeboat_repair::internal::{Bounds, Change, Forecast};
+use lifeboat_triage::internal::Triage;
+use lifeboat_triage::internal::recovery::{StreamSources, StreamTask, StreamWork};
 
 /// The most rows of the table. The last one then has all further streams.
 const MAX_ROWS: usize = 12;

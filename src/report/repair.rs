@@ -1,10 +1,10 @@
 //! Formats the results of `republish`, and of the restores of keys, objects and consumers.
 
-use lifeboat_engine::internal::backup::{
-    BucketKind, ConsumerAction, ConsumerPlan, RepublishOptions, RepublishSummary, ValueCounts,
-};
 use lifeboat_model::internal::count;
 use lifeboat_model::internal::finding::{Findings, Kind, topics};
+use lifeboat_repair::internal::{
+    BucketKind, ConsumerAction, ConsumerPlan, RepublishOptions, RepublishSummary, ValueCounts,
+};
 use serde_json::{Value, json};
 
 pub(crate) fn republish_text(summary: &RepublishSummary, options: &RepublishOptions) -> String {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::junit::to_xml;
-use crate::model::TestResult;
 use crate::restore_test::{Check, CheckResult, RestoreTest};
+use lifeboat_check::model::TestResult;
 
 /// Creates a JUnit report with a suite for the whole backup and one for each stream. Each check is a test case.
 ///

@@ -1,7 +1,7 @@
 //! What a command has run and skipped. Each format of its report is a method.
 
 use crate::checker::Run;
-use crate::matrix::{RetestedFailure, SkippedDrill};
+use lifeboat_lab::internal::matrix::{RetestedFailure, SkippedDrill};
 
 /// The report of some runs.
 #[derive(Debug, Clone, Copy)]

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::tally::{TallyRow, tally_text};
-use crate::model::quote_path;
 use lifeboat_archive::internal::offline::{SalvageReport, SalvagedStream, SourceSummary};
-use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
+use lifeboat_drill::internal::model::quote_path;
 use lifeboat_model::internal::count;
 use lifeboat_model::internal::finding::topics;
+use lifeboat_repair::internal::{Count, Lack, SourceKind, Tally};
 
 /// The defects of a source that are shown.
 const SHOWN_DEFECTS: usize = 3;

@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::layout::elapsed_text;
 use lifeboat_archive::internal::offline::StreamRecord;
+use lifeboat_config::internal::SaveSummary;
 use lifeboat_engine::internal::backup::{AccountSummary, BackupSummary};
-use lifeboat_engine::internal::config_files::SaveSummary;
 use lifeboat_model::internal::count;
 
 pub(crate) fn backup_json(summary: &BackupSummary) -> Value {

@@ -1,7 +1,6 @@
 //! Formats the results of `drill service`.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use comfy_table::{ContentArrangement, Row, Table};
 use lifeboat_model::internal::count;
@@ -11,8 +10,9 @@ use super::json::RunOutput;
 use super::markdown::{code_block, escape, markdown_list, markdown_table};
 use super::{align_right, service_calls, text_table};
 use crate::checker::MessageStory;
-use crate::model::{FindingKind, TestResult, quote_path};
-use crate::service::{DrillRow, Obstacle, ServiceDrill, ServiceResults, Verdict};
+use lifeboat_check::model::{FindingKind, TestResult};
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_lab::internal::service::{DrillRow, Obstacle, ServiceDrill, ServiceResults, Verdict};
 
 /// Format 2 adds `calls`.
 const FORMAT: u64 = 2;
@@ -28,45 +28,41 @@ pub(crate) struct Explanation<'r> {
     pub(crate) story: Option<&'r MessageStory>,
 }
 
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Pass => "pass",
-            Self::Fail => "FAIL",
-            Self::Inconclusive => "inconclusive",
-            Self::Missed => "incomplete",
-        })
+pub(crate) fn verdict_text(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Pass => "pass",
+        Verdict::Fail => "FAIL",
+        Verdict::Inconclusive => "inconclusive",
+        Verdict::Missed => "incomplete",
     }
 }
 
-impl fmt::Display for Obstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::FailsWithoutFault => f.write_str("The service has to pass without a fault first"),
-            Self::NotRequested => f.write_str("Name them with --fault"),
-            Self::NoIdsInCalls => {
-                f.write_str("No call contains the ID of its order as plain text, as with TLS")
-            }
-            Self::NoDependency => {
-                f.write_str("Name its database or HTTP service with --dependency")
-            }
-            Self::NoCalls => f.write_str("No order has called a dependency"),
-            Self::NoWorker => f.write_str("The service acknowledges no messages of a stream"),
-            Self::NoPublishes => {
-                f.write_str("Without a fault, the service waits for no stream's acknowledgement")
-            }
-            Self::NoKillCommand => f.write_str(
-                "SIGKILL does not reach a container; name the command that removes it with --kill",
-            ),
-            Self::LongAckWait(wait) => write!(
-                f,
-                "Slow work would have to outlast an ack_wait of {wait:?}; lower it, or name the fault with --fault"
-            ),
-            Self::TooFewNodes => f.write_str("That needs --nodes 3"),
-            Self::OneReplica(stream) => write!(
-                f,
-                "Stream {stream} has one replica, so it loses its messages with that disk"
-            ),
+pub(crate) fn describe_obstacle(obstacle: &Obstacle) -> String {
+    match obstacle {
+        Obstacle::FailsWithoutFault => {
+            String::from("The service has to pass without a fault first")
+        }
+        Obstacle::NotRequested => String::from("Name them with --fault"),
+        Obstacle::NoIdsInCalls => {
+            String::from("No call contains the ID of its order as plain text, as with TLS")
+        }
+        Obstacle::NoDependency => {
+            String::from("Name its database or HTTP service with --dependency")
+        }
+        Obstacle::NoCalls => String::from("No order has called a dependency"),
+        Obstacle::NoWorker => String::from("The service acknowledges no messages of a stream"),
+        Obstacle::NoPublishes => {
+            String::from("Without a fault, the service waits for no stream's acknowledgement")
+        }
+        Obstacle::NoKillCommand => String::from(
+            "SIGKILL does not reach a container; name the command that removes it with --kill",
+        ),
+        Obstacle::LongAckWait(wait) => format!(
+            "Slow work would have to outlast an ack_wait of {wait:?}; lower it, or name the fault with --fault"
+        ),
+        Obstacle::TooFewNodes => String::from("That needs --nodes 3"),
+        Obstacle::OneReplica(stream) => {
+            format!("Stream {stream} has one replica, so it loses its messages with that disk")
         }
     }
 }
@@ -103,7 +99,7 @@ pub(crate) fn cells(results: &ServiceResults, row: &DrillRow) -> [String; 5] {
     let is_counted = row.delivery.orders > 0 && row.verdict() != Verdict::Inconclusive;
     [
         row.drill.name().to_owned(),
-        row.verdict().to_string(),
+        verdict_text(row.verdict()).to_owned(),
         row.delivery.orders.to_string(),
         if is_counted && (row.never_done() > 0 || !results.is_work_unseen()) {
             row.never_done().to_string()
@@ -153,7 +149,7 @@ pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
     let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (drill, obstacle) in &results.untried {
         by_reason
-            .entry(obstacle.to_string())
+            .entry(describe_obstacle(obstacle))
             .or_default()
             .push(drill.name());
     }
@@ -163,12 +159,12 @@ pub(crate) fn gaps(results: &ServiceResults) -> Vec<String> {
         .any(|row| row.drill == ServiceDrill::Crash);
     if has_crash && !results.has_dependencies {
         by_reason
-            .entry(Obstacle::NoDependency.to_string())
+            .entry(describe_obstacle(&Obstacle::NoDependency))
             .or_default()
             .push("a crash during the work");
     }
     let mut lines = Vec::from_iter(by_reason.iter().map(|(reason, drills)| {
-        if *reason == Obstacle::FailsWithoutFault.to_string() {
+        if *reason == describe_obstacle(&Obstacle::FailsWithoutFault) {
             format!("No fault was tried. {reason}.")
         } else {
             format!("Not tried: {}. {reason}.", drills.join(", "))
@@ -332,7 +328,7 @@ pub(crate) fn json(results: &ServiceResults) -> Value {
     let drills = results.rows.iter().map(|row| {
         json!({
             "fault": row.drill.name(),
-            "result": row.verdict().to_string().to_lowercase(),
+            "result": verdict_text(row.verdict()).to_lowercase(),
             "sent": row.delivery.orders,
             "never_done": row.never_done(),
             "done_twice": row.done_twice(),
@@ -340,10 +336,9 @@ pub(crate) fn json(results: &ServiceResults) -> Value {
             "run": RunOutput::new(&row.run),
         })
     });
-    let untried = results
-        .untried
-        .iter()
-        .map(|(drill, obstacle)| json!({ "fault": drill.name(), "reason": obstacle.to_string() }));
+    let untried = results.untried.iter().map(
+        |(drill, obstacle)| json!({ "fault": drill.name(), "reason": describe_obstacle(obstacle) }),
+    );
     json!({
         "format": FORMAT,
         "lifeboat": lifeboat_model::internal::release::version(),

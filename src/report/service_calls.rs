@@ -3,7 +3,7 @@
 use lifeboat_check::history::CallFault;
 use serde_json::{Value, json};
 
-use crate::service::{CallRow, CallTable};
+use lifeboat_lab::internal::service::{CallRow, CallTable};
 
 pub(crate) fn header(calls: &CallTable) -> Vec<&'static str> {
     let faults = calls.faults.iter().map(|fault| match fault {

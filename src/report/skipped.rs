@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::matrix::SkippedDrill;
+use lifeboat_lab::internal::matrix::SkippedDrill;
 use lifeboat_model::internal::count;
 
 /// Returns the end of a line of counts, such as `; 2 drills skipped`, or an empty text.

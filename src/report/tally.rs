@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use lifeboat_engine::internal::backup::{Count, Lack, SourceKind, Tally};
 use lifeboat_model::internal::count;
+use lifeboat_repair::internal::{Count, Lack, SourceKind, Tally};
 
 /// A stream with its count.
 pub(crate) struct TallyRow {

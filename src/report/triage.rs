@@ -2,9 +2,9 @@
 
 use super::audit_text::{abridge, meta_group_line, unchecked_lines};
 use super::layout::Detail;
-use lifeboat_engine::internal::triage::{Case, Condition, Step, StreamTriage, Triage, Verdict};
 use lifeboat_model::internal::accident::tell;
 use lifeboat_model::internal::list_names;
+use lifeboat_triage::internal::{Case, Condition, Step, StreamTriage, Triage, Verdict};
 
 /// The most lines for the streams of one case. The last line then has all further streams.
 const MAX_LINES: usize = 6;

@@ -15,10 +15,10 @@ use super::terminal_frame::fit;
 use super::{clock, status};
 use crate::checker::Run;
 use crate::environment::{LoadCounters, ProgressListener};
-use crate::model::TestResult;
 use crate::report::headline;
 use crate::report::printable;
 use lifeboat_check::history::{Event, StepResult};
+use lifeboat_check::model::TestResult;
 
 /// The interval between redraws.
 const TICK: Duration = Duration::from_millis(120);

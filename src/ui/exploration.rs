@@ -7,8 +7,8 @@ use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 
 use super::{clock, status};
-use crate::explore::{Exploration, ExploreListener, Reduction};
 use crate::report::printable;
+use lifeboat_lab::internal::explore::{Exploration, ExploreListener, Reduction};
 use lifeboat_model::internal::count;
 
 const TICK: Duration = Duration::from_millis(120);

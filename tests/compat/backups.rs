@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lifeboat_archive::internal::offline::BackupFiles;
-use lifeboat_engine::internal::audit::ConfirmationFile;
+use lifeboat_engine::internal::losses::ConfirmationFile;
 use rstest::rstest;
 use serde_json::{Value, json};
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use lifeboat_engine::internal::config_files::{SavedConfigs, read};
+use lifeboat_config::internal::{SavedConfigs, read};
 use lifeboat_model::internal::finding::Kind;
 use serde_json::{Value, json};
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use insta::assert_snapshot;
-use lifeboat::internal::matrix::Table;
 use lifeboat::internal::report::{self, MatrixReport, RunsReport};
 use lifeboat_check::checker::Run;
+use lifeboat_lab::internal::matrix::Table;
 use rstest::rstest;
 use serde::de::DeserializeOwned;
 

@@ -14,19 +14,24 @@ use module_graph::cycles;
 /// The longest file of product code.
 const MAX_LINES: usize = 400;
 
-const CRATES: [&str; 15] = [
+const CRATES: [&str; 20] = [
     "crates/archive",
     "crates/check",
     "crates/client",
     "crates/compare",
+    "crates/config",
     "crates/drill",
     "crates/engine",
     "crates/files",
     "harness",
     "crates/kubernetes",
+    "crates/lab",
     "crates/model",
+    "crates/repair",
     "crates/repository",
+    "crates/spec",
     "crates/tls",
+    "crates/triage",
     "crates/wait",
     "xtask",
     ".",

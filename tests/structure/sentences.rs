@@ -26,7 +26,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     "crates/client/src/error.rs",
     "crates/client/src/transport/violations.rs",
     "crates/engine/src/survey/health.rs",
-    "crates/engine/src/triage/unstarted.rs",
+    "crates/triage/src/diagnose/unstarted.rs",
     "harness/src/config_check.rs",
     "harness/src/reload.rs",
     "harness/src/server_config/wrong_type.rs",
@@ -34,7 +34,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     "src/html_report/logs.rs",
     // Libraries, container engines and Kubernetes.
     "crates/drill/src/scenario/mistakes/syntax.rs",
-    "crates/engine/src/config_files/nack.rs",
+    "crates/config/src/nack.rs",
     "crates/client/src/setup/tls.rs",
     "crates/kubernetes/",
     "crates/repository/src/error.rs",
@@ -43,8 +43,8 @@ const FOREIGN_TEXTS: &[&str] = &[
     // The syntax of scenarios and of generated pages, and the plural of a noun.
     "crates/drill/src/scenario/parts.rs",
     "crates/drill/src/scenario/recorder.rs",
-    "crates/drill/src/spec/node_selector.rs",
-    "src/explore/schedule.rs",
+    "crates/spec/src/node_selector.rs",
+    "crates/lab/src/explore/schedule.rs",
     "src/html_report/format.rs",
 ];
 

@@ -1,8 +1,8 @@
 //! The catalog of the built-in drills, with their results in the last matrix and their known failures.
 
-use lifeboat::internal::matrix::{Cell, Table};
 use lifeboat::internal::report::{DrillGroup, drill_groups};
-use lifeboat::internal::scenario::{Catalog, Source};
+use lifeboat_drill::internal::scenario::{Catalog, Source};
+use lifeboat_lab::internal::matrix::{Cell, Table};
 
 use crate::Result;
 use crate::markdown::{code, table};

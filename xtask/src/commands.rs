@@ -3,7 +3,7 @@
 use clap::builder::{Resettable, StyledStr};
 use clap::{Arg, Command, CommandFactory as _};
 use lifeboat::internal::cli::{Cli, connection_options};
-use lifeboat::internal::scenario::describe_steps;
+use lifeboat_lab::internal::scenario::describe_steps;
 
 /// The page of all commands, with the exit codes and the connection options only once.
 pub(crate) fn page() -> String {

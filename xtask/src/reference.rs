@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 
 use lifeboat::internal::exit::Exit;
-use lifeboat::internal::scenario::{
+use lifeboat_check::model::{FindingKind, GUARANTEES, Safety};
+use lifeboat_engine::internal::losses::AbsenceKind;
+use lifeboat_lab::internal::scenario::{
     FieldDocumentation, StepDocumentation, ValueKind, describe_steps, describe_tables,
 };
-use lifeboat_check::model::{FindingKind, GUARANTEES, Safety};
-use lifeboat_engine::internal::audit;
 use lifeboat_model::internal::finding::{Topic, topics};
+use lifeboat_triage::internal::audit;
 
 use crate::markdown::{code, table};
 
@@ -52,7 +53,7 @@ pub(crate) fn findings() -> String {
 pub(crate) fn audit_findings() -> String {
     let groups = [
         audit::Kind::TOPICS,
-        audit::AbsenceKind::TOPICS,
+        AbsenceKind::TOPICS,
         audit::SystemKind::TOPICS,
     ];
     let topics = groups.into_iter().flatten();

@@ -1,9 +1,5 @@
 //! What the other crates of Lifeboat use. It can change in any release.
 
-pub mod access {
-    pub use crate::access::*;
-}
-
 pub mod artifacts {
     pub use crate::artifacts::*;
 }
@@ -30,10 +26,6 @@ pub mod restore_test {
 
 pub mod scenario {
     pub use crate::scenario::*;
-}
-
-pub mod spec {
-    pub use crate::spec::*;
 }
 
 pub mod steps {

@@ -22,10 +22,7 @@ mod environment;
 
 mod interception;
 mod probe;
-mod spec;
 mod traffic;
-
-mod access;
 
 mod artifacts;
 mod compat;
@@ -50,4 +47,4 @@ pub use lifeboat_check::history::{
 pub use lifeboat_check::model::TestResult;
 pub use lifeboat_harness::Runtime;
 #[doc(inline)]
-pub use spec::{FAULTS, Fault, SERVICE_FAULTS};
+pub use lifeboat_spec::internal::{FAULTS, Fault, SERVICE_FAULTS};

@@ -10,52 +10,52 @@ use lifeboat_client::internal::{Connection, Exporter, RequestError, StreamState,
 use lifeboat_model::internal::{copy_configs, exact_header};
 
 /// The header in which a stream with sources records where a message came from.
-pub(crate) const SOURCE_HEADER: &str = "Nats-Stream-Source";
+pub const SOURCE_HEADER: &str = "Nats-Stream-Source";
 /// The settings with which a copy leaves out the first messages.
 pub(crate) const STARTS: [&str; 2] = ["opt_start_seq", "opt_start_time"];
 
 /// The stream that a copy reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct UpstreamName<'a> {
-    pub(crate) name: &'a str,
+pub struct UpstreamName<'a> {
+    pub name: &'a str,
     /// The prefix of its API, if it is in another domain or account.
-    pub(crate) api: Option<&'a str>,
+    pub api: Option<&'a str>,
 }
 
 /// Where a message of a stream with sources came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct SourcePosition {
+pub struct SourcePosition {
     /// Its sequence in the upstream.
-    pub(crate) sequence: u64,
+    pub sequence: u64,
     /// See [`mapping_of`]. Servers before 2.10 do not record it.
     pub(crate) mapping: Option<String>,
     /// The [`short_hash`] of the upstream's creation time. Servers record it from 2.15 on.
-    pub(crate) identity: Option<String>,
+    pub identity: Option<String>,
 }
 
 /// A stream among those of several accounts. The id of an account that is handled alone is empty.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct StreamKey {
-    pub(crate) account: String,
-    pub(crate) name: String,
+pub struct StreamKey {
+    pub account: String,
+    pub name: String,
 }
 
 impl StreamKey {
-    pub(crate) fn new(account: &str, name: &str) -> Self {
+    pub fn new(account: &str, name: &str) -> Self {
         Self {
             account: account.to_owned(),
             name: name.to_owned(),
         }
     }
 
-    pub(crate) fn of(connection: &Connection, name: &str) -> Self {
+    pub fn of(connection: &Connection, name: &str) -> Self {
         Self::new(connection.membership().map_or("", |own| &own.id), name)
     }
 }
 
 impl<'a> UpstreamName<'a> {
     /// Reads the configuration of a stream.
-    pub(crate) fn all_of(config: &'a Map<String, Value>) -> impl Iterator<Item = Self> {
+    pub fn all_of(config: &'a Map<String, Value>) -> impl Iterator<Item = Self> {
         copy_configs(config).filter_map(Self::of)
     }
 
@@ -66,7 +66,7 @@ impl<'a> UpstreamName<'a> {
     }
 
     /// Returns the stream, unless it is outside of the accounts that are handled together.
-    pub(crate) fn key(self, connection: &Connection) -> Option<StreamKey> {
+    pub fn key(self, connection: &Connection) -> Option<StreamKey> {
         match self.api {
             None => Some(StreamKey::of(connection, self.name)),
             Some(_) => Some(StreamKey::new(&self.exporter(connection)?.id, self.name)),
@@ -74,7 +74,7 @@ impl<'a> UpstreamName<'a> {
     }
 
     /// Reads the configuration of a mirror or of one source.
-    pub(crate) fn of(config: &'a Value) -> Option<Self> {
+    pub fn of(config: &'a Value) -> Option<Self> {
         Some(Self {
             name: config["name"].as_str()?,
             api: config["external"]["api"].as_str(),
@@ -82,7 +82,7 @@ impl<'a> UpstreamName<'a> {
     }
 
     /// Reads what the leader of a copy reports of a mirror or of one source.
-    pub(crate) fn of_report(report: &'a UpstreamInfo) -> Self {
+    pub fn of_report(report: &'a UpstreamInfo) -> Self {
         Self {
             name: &report.name,
             api: report
@@ -93,7 +93,7 @@ impl<'a> UpstreamName<'a> {
     }
 
     /// Returns the name of the stream and, if it is in another domain or account, of its API.
-    pub(crate) fn label(self) -> String {
+    pub fn label(self) -> String {
         let Self { name, api } = self;
         let Some(api) = api else {
             return name.to_owned();
@@ -111,16 +111,13 @@ impl<'a> UpstreamName<'a> {
     }
 
     /// Requests the state. Returns `None` without a leader: any replica responds then, and it may be behind.
-    pub(crate) async fn state(
-        self,
-        connection: &Connection,
-    ) -> Result<Option<StreamState>, RequestError> {
+    pub async fn state(self, connection: &Connection) -> Result<Option<StreamState>, RequestError> {
         let info = self.through(connection).stream_info(self.name).await?;
         Ok(info.is_from_leader().then_some(info.state))
     }
 
     /// Returns how the [`SOURCE_HEADER`] names this upstream.
-    pub(crate) fn header_key(self) -> String {
+    pub fn header_key(self) -> String {
         match self.api {
             Some(api) => format!("{}:{}", self.name, short_hash(api)),
             None => self.name.to_owned(),
@@ -130,7 +127,7 @@ impl<'a> UpstreamName<'a> {
 
 impl SourcePosition {
     /// Returns the key of the upstream from which a message was sourced, and its sequence there.
-    pub(crate) fn origin_of<'a>(message: &Message<'a>) -> Option<(&'a str, u64)> {
+    pub fn origin_of<'a>(message: &Message<'a>) -> Option<(&'a str, u64)> {
         let header = str::from_utf8(exact_header(message.headers, SOURCE_HEADER)?).ok()?;
         let key = header.split(' ').next()?.split(":C=").next()?;
         Some((key, Self::parse(header, key)?.sequence))
@@ -138,7 +135,7 @@ impl SourcePosition {
 
     /// Parses a [`SOURCE_HEADER`], if it is from the upstream with this key. Its value is
     /// `<key>[:C=<consumer>] <sequence> <filter> <transform> <subject> [<identity>]`.
-    pub(crate) fn parse(header: &str, key: &str) -> Option<Self> {
+    pub fn parse(header: &str, key: &str) -> Option<Self> {
         let mut fields = header.split(' ');
         if fields.next()?.split(":C=").next()? != key {
             return None;
@@ -162,12 +159,12 @@ pub(crate) fn mapping_of(source: &Value) -> String {
 }
 
 /// Whether a server keeps the position of a mirror or source when its configuration changes from one to the other.
-pub(crate) fn is_same_link(old: &Value, new: &Value) -> bool {
+pub fn is_same_link(old: &Value, new: &Value) -> bool {
     UpstreamName::of(old) == UpstreamName::of(new) && mapping_of(old) == mapping_of(new)
 }
 
 /// Returns the filters of a mirror or of one source. Servers allow no overlap between them.
-pub(crate) fn filters_of(link: &Value) -> Vec<&str> {
+pub fn filters_of(link: &Value) -> Vec<&str> {
     let sources = match link["subject_transforms"].as_array() {
         Some(all) => Vec::from_iter(all.iter().map(|one| &one["src"])),
         None => vec![&link["filter_subject"]],

@@ -1,21 +1,45 @@
 //! What the other crates of Lifeboat use. It can change in any release.
 
-pub mod audit {
-    pub use crate::audit::*;
-}
-
 pub mod backup {
     pub use crate::backup::internal::*;
-}
-
-pub mod config_files {
-    pub use crate::config_files::*;
 }
 
 pub mod system {
     pub use crate::system::*;
 }
 
-pub mod triage {
-    pub use crate::triage::*;
+pub mod continuity {
+    pub use crate::continuity::*;
+}
+
+pub mod copies {
+    pub use crate::copies::*;
+}
+
+pub mod links {
+    pub use crate::links::*;
+}
+
+pub mod losses {
+    pub use crate::losses::*;
+}
+
+pub mod survey {
+    pub use crate::survey::*;
+}
+
+pub mod family {
+    pub use crate::backup::family::*;
+}
+
+pub mod newer {
+    pub use crate::backup::newer::*;
+}
+
+pub mod preservation {
+    pub use crate::backup::preservation::*;
+}
+
+pub mod undo {
+    pub use crate::backup::undo::*;
 }

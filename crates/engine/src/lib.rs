@@ -5,15 +5,15 @@
 //!
 //! The API is what the README shows. Other methods of these types can change in any release.
 
-mod audit;
 pub mod backup;
-mod config_files;
 mod continuity;
 mod copies;
 mod links;
+mod losses;
+#[cfg(feature = "recordings")]
+mod recorded_keys;
 mod survey;
 mod system;
-mod triage;
 
 #[doc(hidden)]
 pub mod internal;

@@ -8,6 +8,7 @@
 //! `.ci/lints` prints the features that are missing here.
 
 use hashbrown as _;
+use lifeboat_lab as _;
 use num_bigint as _;
 use num_integer as _;
 use regex_automata as _;

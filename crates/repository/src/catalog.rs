@@ -14,7 +14,7 @@ use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
 use crate::store::Store;
-use lifeboat_engine::internal::audit::Confirmation;
+use lifeboat_engine::internal::losses::Confirmation;
 use lifeboat_model::internal::{NameFilter, Sequences};
 
 /// The number of points that are tried until one is undamaged.

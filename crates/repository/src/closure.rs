@@ -4,7 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::incident::{Incident, IncidentKind};
-use lifeboat_engine::internal::audit::{Confirmation, Extent, is_same_consumer};
+use lifeboat_engine::internal::continuity::is_same_consumer;
+use lifeboat_engine::internal::losses::{Confirmation, Extent};
 
 /// A stream has again what an incident had taken.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

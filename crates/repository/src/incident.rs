@@ -8,7 +8,8 @@ use time::serde::rfc3339;
 
 use crate::keys::Identities;
 use crate::requests::StoredRequests;
-use lifeboat_engine::internal::audit::{Extent, RecordedLoss, RecordedMessages, is_same_consumer};
+use lifeboat_engine::internal::continuity::is_same_consumer;
+use lifeboat_engine::internal::losses::{Extent, RecordedLoss, RecordedMessages};
 use lifeboat_model::internal::accident::{
     Accident, Damage, Figure, Operation, Period, Request, attribute, tell,
 };

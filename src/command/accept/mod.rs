@@ -11,8 +11,8 @@ use super::{Failure, Outcome};
 use crate::cli::Accept;
 use crate::exit::Exit;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::audit::{audit_system, observe};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
+use lifeboat_triage::internal::audit::{audit_system, observe};
 
 pub(super) use record::{AuditedAccount, Recorder, add_to_directory, add_to_repository};
 

@@ -10,11 +10,10 @@ use crate::command::Failure;
 use crate::command::report_files::write_atomically;
 use crate::command::saved::is_any_repository;
 use crate::ui;
-use lifeboat_engine::internal::audit::{
-    Absence, Confirmation, ConfirmationFile, SavedAccount, SystemAudit, SystemBackups, is_named,
-    is_same_consumer,
-};
+use lifeboat_engine::internal::continuity::is_same_consumer;
+use lifeboat_engine::internal::losses::{Absence, Confirmation, ConfirmationFile, is_named};
 use lifeboat_model::internal::Origin;
+use lifeboat_triage::internal::audit::{SavedAccount, SystemAudit, SystemBackups};
 
 /// The names that the user accepts, and what was recorded for them.
 pub(crate) struct Recorder<'a> {

@@ -11,11 +11,10 @@ use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
 use crate::ui::TransferProgress;
 use lifeboat_client::internal::{ConnectSettings, Connection};
-use lifeboat_engine::internal::audit::{
-    Absence, Facts, SavedAccount, check_room, check_system, observe,
-};
 use lifeboat_engine::internal::backup::Progress as _;
+use lifeboat_engine::internal::losses::Absence;
 use lifeboat_model::internal::NameFilter;
+use lifeboat_triage::internal::audit::{Facts, SavedAccount, check_room, check_system, observe};
 
 pub(super) async fn run(
     options: &Audit,

@@ -11,8 +11,8 @@ use crate::command::target::SystemTarget;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::report::{AuditReport, AuditView};
-use lifeboat_engine::internal::audit::audit_system;
 use lifeboat_model::internal::{NameFilter, SystemFilter};
+use lifeboat_triage::internal::audit::audit_system;
 
 pub(super) async fn run(options: &Audit, target: &SystemTarget, metrics: MetricsFile) -> Outcome {
     let system = &target.system;

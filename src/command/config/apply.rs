@@ -11,7 +11,7 @@ use crate::command::{Failure, Outcome, connect, exit_of_request};
 use crate::exit::Exit;
 use crate::report::{applied_configs_text, count_steps};
 use crate::ui;
-use lifeboat_engine::internal::config_files::{
+use lifeboat_config::internal::{
     Action, ApplySummary, ConfigFilesError, Plan, SavedConfigs, Step, apply, read,
 };
 use lifeboat_model::internal::finding::{Findings, Kind, topics};

@@ -9,7 +9,7 @@ use crate::command::{Outcome, connect};
 use crate::report::saved_configs_text;
 use crate::ui::TransferProgress;
 use lifeboat_archive::internal::offline::mark_directory_of_drill;
-use lifeboat_engine::internal::config_files::{SaveOptions, save};
+use lifeboat_config::internal::{SaveOptions, save};
 
 pub(crate) async fn run(options: ConfigSave) -> Outcome {
     let can_draw = start_output(&options.output);

@@ -16,14 +16,14 @@ use crate::command::output::print_result;
 use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::explore::{
+use crate::report::{defect_draft, exploration_junit, exploration_markdown, exploration_text};
+use crate::ui::{self, ExplorationProgress};
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::scenario::Catalog;
+use lifeboat_lab::internal::explore::{
     Ending, ExplorationError, ExploreError, Extent, Mode, Request, Session, Summary, TrialRunner,
 };
-use crate::model::TestResult;
-use crate::report::{defect_draft, exploration_junit, exploration_markdown, exploration_text};
-use crate::scenario::Catalog;
-use crate::scheduler::ResourcePool;
-use crate::ui::{self, ExplorationProgress};
+use lifeboat_lab::internal::scheduler::ResourcePool;
 
 const RUNS: &str = "runs";
 /// How long to draw drills without `--for` and `--time-limit`.

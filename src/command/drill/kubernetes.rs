@@ -10,8 +10,8 @@ use crate::cli::DrillRun;
 use crate::command::{Failure, Outcome};
 use crate::drill::check_release;
 use crate::exit::Exit;
-use crate::scenario::{Scenario, Source};
 use crate::ui;
+use lifeboat_drill::internal::scenario::{Scenario, Source};
 
 /// Finds the cluster, and checks all charts before the first drill starts.
 pub(super) async fn prepare(options: &DrillRun, sources: &[Source]) -> Result<Context, Failure> {

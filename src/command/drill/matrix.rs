@@ -20,14 +20,14 @@ use crate::cli::{DrillMatrix, RuntimeArgs, ServerArgs};
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::matrix::{
+use crate::ui::{self, DrillProgress};
+use lifeboat_check::format::with_format;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::matrix::{
     PARTITION, Partition, PlannedRun, RUNS, Results, ResultsError, RunKey, SkipCause, SkipList,
     SkippedDrill, UNFINISHED, plan, repetitions,
 };
-use crate::scenario::Source;
-use crate::scheduler::ResourcePool;
-use crate::ui::{self, DrillProgress};
-use lifeboat_check::format::with_format;
+use lifeboat_lab::internal::scheduler::ResourcePool;
 use lifeboat_model::internal::count;
 
 /// The most runs of a drill that differs between two versions. They confirm a failure in 6 of 10 runs.

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use crate::command::Failure;
 use crate::command::report_files::{temp_file_next_to, write_atomically};
-use crate::compat::MATRIX;
+use lifeboat_lab::internal::compat::MATRIX;
 
 use crate::exit::Exit;
-use crate::matrix::{Results, RunKey, Table};
 use lifeboat_check::format::{NEWEST, check_format};
+use lifeboat_lab::internal::matrix::{Results, RunKey, Table};
 
 pub(crate) const TABLE: &str = "matrix.json";
 

@@ -12,10 +12,10 @@ use crate::command::output::print_result;
 use crate::command::report_files::MetricsFile;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::matrix::{Results, SkippedDrill, Table};
-use crate::model::quote_path;
 use crate::report::{MatrixOutput, MatrixReport, RunsReport};
 use crate::ui;
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_lab::internal::matrix::{Results, SkippedDrill, Table};
 
 pub(super) const MARKDOWN: &str = "matrix.md";
 pub(super) const JUNIT: &str = "junit.xml";

@@ -11,9 +11,11 @@ use super::partition_file::{Content, read_partition};
 use crate::cli::Merge;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::matrix::{Results, ResultsError, RunKey, SkipCause, SkippedDrill, read_skipped};
-use crate::scenario::Catalog;
 use crate::ui;
+use lifeboat_drill::internal::scenario::Catalog;
+use lifeboat_lab::internal::matrix::{
+    Results, ResultsError, RunKey, SkipCause, SkippedDrill, read_skipped,
+};
 
 /// How many missing partitions an error names.
 const MAX_NAMED: usize = 20;

@@ -9,12 +9,12 @@ use crate::checker::{Finding, FindingKind, Run};
 use crate::cli::NegativeControl;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::matrix::{SkipCause, SkippedDrill};
-use crate::model::TestResult;
 use crate::report::skipped_lines;
-use crate::scenario::{Control, Source};
-use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::scenario::{Control, Source};
+use lifeboat_lab::internal::matrix::{SkipCause, SkippedDrill};
+use lifeboat_lab::internal::scheduler::ResourcePool;
 
 pub(crate) async fn run(options: NegativeControl) -> Outcome {
     let sources = select(&options.scenarios, |_| true)?;
@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn only_the_failure_of_the_wrong_expectation_counts() {
         use FindingKind::{LostSuffix, ReplicaCount, StepFailed, Unexpected};
-        use TestResult::{Fail, Inconclusive};
+        use lifeboat_check::model::TestResult::{Fail, Inconclusive};
         for (control, findings, counts) in [
             (Control::NoLoss, &[(LostSuffix, Fail)][..], true),
             (Control::NoLoss, &[(ReplicaCount, Fail)], false),

@@ -14,9 +14,11 @@ use crate::cli::DrillMatrix;
 use crate::command::Failure;
 use crate::command::report_files::write_atomically;
 use crate::exit::Exit;
-use crate::matrix::{PARTITION, Partition, Results, RunKey, SkippedDrill, UNFINISHED};
-use crate::scenario::Source;
 use lifeboat_check::format::check_format_up_to;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::matrix::{
+    PARTITION, Partition, Results, RunKey, SkippedDrill, UNFINISHED,
+};
 
 const FORMAT: u64 = 2;
 const RESULTS: &str = "results.jsonl";

@@ -19,13 +19,13 @@ use crate::command::{Failure, Outcome};
 use crate::environment::{check_access, check_configs};
 use crate::exit::Exit;
 use crate::html_report::HtmlReport;
-use crate::matrix::{SkipCause, SkippedDrill};
-use crate::model::quote_path;
 use crate::report::RunsReport;
-use crate::scenario::Source;
-use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_drill::internal::scenario::Source;
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_lab::internal::matrix::{SkipCause, SkippedDrill};
+use lifeboat_lab::internal::scheduler::ResourcePool;
 
 /// Where the drills get their servers.
 enum Servers {

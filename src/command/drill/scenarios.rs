@@ -20,16 +20,17 @@ use crate::command::{Failure, Outcome};
 use crate::drill::{run_drill, run_on_kubernetes};
 use crate::environment::{DrillSettings, check_access, check_configs};
 use crate::exit::Exit;
-use crate::model::TestResult;
 use crate::report::{
     RunsOutput, RunsReport, describe_definitions, drill_json, drills_on_terminal, drills_text,
     groups_text,
 };
-use crate::scenario::{Catalog, Scenario, Source, warn_of_host_tools};
-use crate::scheduler::{ResourceCost, ResourcePool};
-use crate::spec::Setup;
 use crate::ui::{self, DrillProgress};
-use lifeboat_drill::internal::access::command_name;
+use lifeboat_check::model::TestResult;
+use lifeboat_drill::internal::scenario::{Catalog, Scenario, Source};
+use lifeboat_lab::internal::scenario::warn_of_host_tools;
+use lifeboat_lab::internal::scheduler::{ResourceCost, ResourcePool};
+use lifeboat_spec::internal::Setup;
+use lifeboat_spec::internal::access::command_name;
 
 pub(crate) fn list(names: &[String], as_json: bool) -> Outcome {
     let sources = select(names, |_| true)?;

@@ -7,9 +7,9 @@ use semver::Version;
 
 use crate::drill::check_requirements;
 use crate::exit::Exit;
-use crate::matrix::{SkipCause, SkippedDrill};
-use crate::scenario::Source;
 use crate::ui;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::matrix::{SkipCause, SkippedDrill};
 
 /// What a command was asked to run, and where.
 pub(super) struct Selection<'a> {

@@ -8,8 +8,8 @@ use semver::Version;
 use crate::command::Failure;
 use crate::environment::{ConfigCheckError, check_configs};
 use crate::exit::Exit;
-use crate::scenario::Source;
-use crate::spec::Setup;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_spec::internal::Setup;
 
 /// Reads the files, so that the digest of the drill includes them. [`check_configs`] reports the errors.
 pub(crate) fn read(setup: &Setup) {

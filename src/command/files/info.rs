@@ -12,7 +12,6 @@ use crate::command::offline::{read_store_keys, run_with_progress};
 use crate::command::output::start_output;
 use crate::command::saved::is_any_repository;
 use crate::command::{Outcome, repo};
-use crate::model::quote_path;
 use crate::report::CollectedBackup;
 use crate::{report, ui};
 use lifeboat_archive::internal::Level;
@@ -21,6 +20,7 @@ use lifeboat_archive::internal::offline::{
     AccountFiles, AccountInfo, BackupFiles, OfflineError, SystemFiles, VerifyResult,
     backups_inside, inspect, open_streams, verify_account, verify_system,
 };
+use lifeboat_drill::internal::model::quote_path;
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 pub(crate) async fn run(options: Info) -> Outcome {

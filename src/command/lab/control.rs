@@ -12,10 +12,10 @@ use crate::command::drill::scenarios::{exit_of, print_runs};
 use crate::command::paths::relative;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::lab::{Client, LabStatus, Request, Response, RuntimeDir, relocate};
 use crate::report::RunsReport;
 use crate::ui;
 use lifeboat_check::history::StepResult;
+use lifeboat_lab::internal::lab::{Client, LabStatus, Request, Response, RuntimeDir, relocate};
 
 /// What a step prints with `--json`.
 #[derive(Serialize)]

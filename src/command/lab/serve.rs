@@ -12,10 +12,10 @@ use crate::command::{Failure, Outcome, interruption};
 use crate::drill::{LabClients, LabPlan};
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
-use crate::lab::{Response, RuntimeDir, serve};
-use crate::scenario::ScenarioRecorder;
 use crate::ui;
+use lifeboat_drill::internal::scenario::ScenarioRecorder;
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_lab::internal::lab::{Response, RuntimeDir, serve};
 
 pub(crate) async fn run(options: LabServe) -> Outcome {
     // The lab has to survive the terminal that started it.

@@ -10,9 +10,9 @@ use crate::cli::LabName;
 use crate::command::Outcome;
 use crate::command::output::print_result;
 use crate::exit::Exit;
-use crate::lab::RuntimeDir;
 use crate::report::lab_text;
 use crate::ui::{self, TerminalFrame};
+use lifeboat_lab::internal::lab::RuntimeDir;
 use lifeboat_model::internal::count;
 
 const DRAW_INTERVAL: Duration = Duration::from_millis(500);

@@ -20,12 +20,12 @@ use crate::command::output::print_result;
 use crate::command::{Failure, Outcome, interruption};
 use crate::environment::check_configs;
 use crate::exit::Exit;
-use crate::lab::{LabStatus, Response, RuntimeDir};
 use crate::report::{RunsReport, lab_welcome};
-use crate::scenario::{Catalog, Document, ScenarioRecorder, load};
-use crate::spec::Diagnostic;
 use crate::ui;
+use lifeboat_drill::internal::scenario::{Catalog, Document, ScenarioRecorder, load};
 use lifeboat_engine::internal::backup::BackupError;
+use lifeboat_lab::internal::lab::{LabStatus, Response, RuntimeDir};
+use lifeboat_spec::internal::Diagnostic;
 
 const NODES: u8 = 3;
 const RATE: u32 = 100;

@@ -19,8 +19,9 @@ use crate::exit::Exit;
 use crate::report::{consumer_json, consumer_text};
 use crate::ui::TransferProgress;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists, path_next_to};
+use lifeboat_engine::internal::backup::{IfExists, path_next_to};
 use lifeboat_model::internal::finding::{Kind, topics};
+use lifeboat_repair::internal::{ConsumerPlan, ConsumerRequest};
 
 struct Planned {
     connection: Connection,

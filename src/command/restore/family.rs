@@ -8,10 +8,10 @@ use crate::command::replaced_streams::ReplacedStreams;
 use crate::report::recovery_plan::describe_family;
 use crate::ui;
 use lifeboat_engine::internal::backup::{
-    BackupError, Progress, RecoveryPlan, RecoveryProgress, RequestedRestore, RestorePlan,
-    RestoreSummary, path_next_to,
+    BackupError, Progress, RestorePlan, RestoreSummary, path_next_to,
 };
 use lifeboat_model::internal::finding::{Findings, Kind, topics};
+use lifeboat_repair::internal::{RecoveryPlan, RecoveryProgress, RequestedRestore};
 
 pub(super) struct FamilyRestore {
     plan: RecoveryPlan,

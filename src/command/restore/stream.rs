@@ -24,11 +24,11 @@ use crate::report::{plan_json, plan_text, restore_json, restore_text};
 use crate::ui::{self, TransferProgress};
 use lifeboat_client::internal::{Connection, RestoreTuning};
 use lifeboat_engine::internal::backup::{
-    BackupError, Count, IfExists, KeepNewer, Overrides, Progress as _, Relatives, RequestedRestore,
-    RestoreOptions, RestorePlan, RestoreSummary, StreamBackup, parse_setting, plan_restore,
-    restore_as_planned,
+    BackupError, IfExists, KeepNewer, Overrides, Progress as _, RestoreOptions, RestorePlan,
+    RestoreSummary, StreamBackup, parse_setting, plan_restore, restore_as_planned,
 };
 use lifeboat_model::internal::finding::Allowances;
+use lifeboat_repair::internal::{Count, Relatives, RequestedRestore};
 
 const RENAMED_BUCKET: &str = "a renamed bucket has other subjects, so its messages can't be compared; pass --no-tally to accept that";
 

@@ -24,13 +24,14 @@ use crate::report::{system_plan_json, system_plan_text, system_restore_json, sys
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::internal::offline::{SystemFiles, SystemRecord};
 use lifeboat_engine::internal::backup::{
-    AccountRestoreSummary, BackupError, Count, IfExists, MissingPermissions,
+    AccountRestoreSummary, BackupError, IfExists, MissingPermissions,
 };
 use lifeboat_engine::internal::system::{
     Logins, SystemConnection, SystemPlan, SystemRestoreOptions, SystemRestoreSummary, plan_system,
     restore_system,
 };
 use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_repair::internal::Count;
 
 pub(crate) async fn run(arguments: RestoreSystem) -> Outcome {
     let can_draw = start_output(&arguments.output);

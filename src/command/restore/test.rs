@@ -17,7 +17,6 @@ use crate::command::report_files::{ReportFiles, ReportTexts};
 use crate::command::{Failure, Outcome, connect};
 use crate::environment::checked_config;
 use crate::exit::Exit;
-use crate::model::TestResult;
 use crate::report::{
     restore_test_as_junit, restore_test_as_metrics, restore_test_markdown, restore_test_text,
 };
@@ -28,11 +27,12 @@ use crate::restore_test::{
 use crate::ui::{self, AccountBars};
 use lifeboat_archive::internal::files::is_system_backup;
 use lifeboat_archive::internal::offline::{AccountFiles, resumable_path};
+use lifeboat_check::model::TestResult;
 use lifeboat_drill::internal::artifacts::RunDirectory;
-use lifeboat_engine::internal::audit::newest_backup;
 use lifeboat_engine::internal::backup::{
     AccountOptions, BackupError, BackupOptions, back_up_account,
 };
+use lifeboat_engine::internal::losses::newest_backup;
 use lifeboat_model::internal::NameFilter;
 
 /// The backup of a live system, in the directory of the run.

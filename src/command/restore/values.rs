@@ -7,7 +7,7 @@ use crate::command::output::start_output;
 use crate::command::republish::Repair;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use lifeboat_engine::internal::backup::{BucketKind, RepublishOptions, Undo};
+use lifeboat_repair::internal::{BucketKind, RepublishOptions, Undo};
 
 pub(crate) async fn run(arguments: RestoreValues, kind: BucketKind) -> Outcome {
     let can_draw = start_output(&arguments.output);

@@ -21,8 +21,8 @@ use crate::exit::Exit;
 use crate::report::recovery::RecoveryReport;
 use crate::report::{brief_triage_text, situation_text, triage_text};
 use crate::ui;
-use lifeboat_engine::internal::triage::recovery::{Acceptance, Stage, next_stage};
-use lifeboat_engine::internal::triage::{Action, Step, Triage};
+use lifeboat_triage::internal::recovery::{Acceptance, Stage, next_stage};
+use lifeboat_triage::internal::{Action, Step, Triage};
 
 const TRIAGE_PAUSE: Duration = Duration::from_secs(2);
 /// The most plans in a row whose steps fail, or are the same.

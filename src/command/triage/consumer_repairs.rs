@@ -9,9 +9,10 @@ use crate::command::Failure;
 use crate::command::interrupt::supervise_restore;
 use crate::report::recovery_plan::ConsumerForecast;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::backup::{ConsumerPlan, ConsumerRequest, IfExists};
-use lifeboat_engine::internal::triage::{LostPosition, StreamTriage};
+use lifeboat_engine::internal::backup::IfExists;
 use lifeboat_model::internal::finding::Allowances;
+use lifeboat_repair::internal::{ConsumerPlan, ConsumerRequest};
+use lifeboat_triage::internal::{LostPosition, StreamTriage};
 
 pub(super) struct ConsumerRepair {
     pub(super) forecast: ConsumerForecast,

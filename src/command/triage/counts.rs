@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use lifeboat_engine::internal::backup::{
+use lifeboat_repair::internal::{
     AccountTally, Beginning, Count, Relatives, SavedSource, SourceKind, TallyRequest,
 };
-use lifeboat_engine::internal::triage::recovery::StreamRecord;
+use lifeboat_triage::internal::recovery::StreamRecord;
 
 /// What a stream is compared with.
 pub(super) struct CountRequest<'a> {

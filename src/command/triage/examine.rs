@@ -12,8 +12,8 @@ use crate::command::saved::Sources;
 use crate::exit::Exit;
 use lifeboat_client::internal::option_words;
 use lifeboat_engine::internal::system::{Logins, SystemConnection};
-use lifeboat_engine::internal::triage::recovery::Journal;
-use lifeboat_engine::internal::triage::{Triage, TriageOptions, triage};
+use lifeboat_triage::internal::recovery::Journal;
+use lifeboat_triage::internal::{Triage, TriageOptions, triage};
 
 /// The time to print the result.
 const RESERVE: Duration = Duration::from_secs(1);

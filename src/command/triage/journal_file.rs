@@ -11,8 +11,8 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::command::report_files::temp_file_next_to;
 use crate::exit::Exit;
-use lifeboat_engine::internal::triage::recovery::Journal;
 use lifeboat_model::internal::decode_text;
+use lifeboat_triage::internal::recovery::Journal;
 
 pub(super) const FILE: &str = "lifeboat-recovery.json";
 /// Version 2 added the backups of each stream, and version 3 the state of its repair.

@@ -22,7 +22,7 @@ use crate::cli::Triage;
 use crate::report::{Detail, brief_triage_text, triage_text};
 use crate::ui;
 use examine::{Knowledge, examine};
-use lifeboat_engine::internal::triage::Verdict;
+use lifeboat_triage::internal::Verdict;
 
 pub(super) async fn run(arguments: Triage) -> Outcome {
     if arguments.json {

@@ -11,7 +11,7 @@ use crate::cli::Triage as Arguments;
 use crate::command::{Failure, interruption, unless};
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::internal::triage::Step;
+use lifeboat_triage::internal::Step;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Reply {

@@ -8,10 +8,10 @@ use lifeboat_repository::internal::Acceptance;
 use crate::command::Failure;
 use crate::command::accept::{add_to_directory, add_to_repository};
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::audit::Confirmation;
-use lifeboat_engine::internal::triage::BackupPlace;
+use lifeboat_engine::internal::losses::Confirmation;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::parse_time_ns;
+use lifeboat_triage::internal::BackupPlace;
 
 /// Streams are counted at the same time, and their records go to the same files.
 static WRITER: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());

@@ -13,7 +13,7 @@ use crate::exit::Exit;
 use crate::ui;
 use lifeboat_archive::internal::offline::LoginSource;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::triage::{BackupPlace, Triage};
+use lifeboat_triage::internal::{BackupPlace, Triage};
 
 pub(super) struct Connections {
     pub(super) system: Connection,

@@ -11,8 +11,8 @@ use crate::command::Failure;
 use crate::exit::Exit;
 use crate::report::step_text;
 use crate::ui;
-use lifeboat_engine::internal::triage::recovery::PATIENCE;
-use lifeboat_engine::internal::triage::{Action, AnswerKind, Step, Task};
+use lifeboat_triage::internal::recovery::PATIENCE;
+use lifeboat_triage::internal::{Action, AnswerKind, Step, Task};
 
 /// What has come of a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -23,11 +23,12 @@ use crate::exit::Exit;
 use crate::report::recovery::RecoveryReport;
 use crate::report::recovery_plan::PlanReport;
 use crate::ui;
-use lifeboat_engine::internal::backup::{AccountTally, Change, Count, IfExists, RecoveryProgress};
-use lifeboat_engine::internal::triage::recovery::{RepairState, StreamWork};
-use lifeboat_engine::internal::triage::{StreamTriage, Triage};
+use lifeboat_engine::internal::backup::IfExists;
 use lifeboat_model::internal::finding::{Finding, Kind, topics};
 use lifeboat_model::internal::{count, list_names};
+use lifeboat_repair::internal::{AccountTally, Change, Count, RecoveryProgress};
+use lifeboat_triage::internal::recovery::{RepairState, StreamWork};
+use lifeboat_triage::internal::{StreamTriage, Triage};
 use planning::Plan;
 
 pub(super) struct StreamRepairs<'a> {

@@ -11,7 +11,7 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::exit::Exit;
 use crate::ui;
-use lifeboat_engine::internal::triage::{Invocation, MetaRequest};
+use lifeboat_triage::internal::{Invocation, MetaRequest};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
 

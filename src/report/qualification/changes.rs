@@ -4,7 +4,7 @@ use lifeboat_compare::{Feature, Features, Improvement, Mismatch, Rank, Regressio
 use lifeboat_model::internal::count;
 use serde_json::Value;
 
-use crate::qualify::{Change, Evidence, Qualification};
+use lifeboat_lab::internal::qualify::{Change, Evidence, Qualification};
 
 /// Longer answers are only in the files.
 const MAX_ANSWER: usize = 70;

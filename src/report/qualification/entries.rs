@@ -9,8 +9,8 @@ use semver::Version;
 use serde::Serialize;
 
 use super::changes;
-use crate::model::TestResult;
-use crate::qualify::{
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::qualify::{
     Change, Check, Doubt, Example, KnownDefect, List, OldProblem, Qualification, Refusal,
     StageReport, Topic, Unfinished, WayBack,
 };

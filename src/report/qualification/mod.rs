@@ -12,11 +12,11 @@ use serde_json::{Value, json};
 use super::junit::to_xml;
 use super::markdown::{code_block, escape, escape_around_code, markdown_table};
 use super::text_table;
-use crate::qualify::{List, Qualification, Topic};
 use entries::Wording;
+use lifeboat_lab::internal::qualify::{List, Qualification, Topic};
 
 pub(crate) use entries::{DIFFERENCES, Entry};
-pub(crate) use page::{DRILL_COLUMNS, Page, drill_cells};
+pub(crate) use page::{DRILL_COLUMNS, Page, drill_cells, title_of};
 
 const FORMAT: u32 = 1;
 pub(crate) const HTML_FILE: &str = "report.html";
@@ -87,7 +87,7 @@ pub(crate) fn json(qualification: &Qualification) -> Value {
     document["lifeboat"] = json!(lifeboat_model::internal::release::version());
     document["result"] = json!(qualification.result());
     for (list, entries) in &page.lists {
-        document[list.title().to_lowercase()] = json!(entries);
+        document[title_of(*list).to_lowercase()] = json!(entries);
     }
     document["way_back"] = json!(page.way_back);
     document

@@ -4,8 +4,8 @@ use lifeboat_model::internal::count;
 
 use super::changes::list_features;
 use super::entries::{Entry, Wording};
-use crate::model::TestResult;
-use crate::qualify::{List, Qualification, StageReport, StageVerdict, WayBack};
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::qualify::{List, Qualification, StageReport, StageVerdict, WayBack};
 
 const LISTS: [List; 4] = [List::Breaks, List::Unknown, List::Fixed, List::Check];
 pub(crate) const DRILL_COLUMNS: [&str; 3] = ["drill", "result", "what is tried"];
@@ -18,14 +18,12 @@ pub(crate) struct Page {
     pub(crate) scope: Vec<String>,
 }
 
-impl List {
-    pub(crate) fn title(self) -> &'static str {
-        match self {
-            Self::Breaks => "Breaks",
-            Self::Unknown => "Unknown",
-            Self::Fixed => "Fixed",
-            Self::Check => "Check",
-        }
+pub(crate) fn title_of(list: List) -> &'static str {
+    match list {
+        List::Breaks => "Breaks",
+        List::Unknown => "Unknown",
+        List::Fixed => "Fixed",
+        List::Check => "Check",
     }
 }
 
@@ -48,7 +46,7 @@ impl Page {
     /// Returns the lists that have entries, and the way back.
     pub(crate) fn sections(&self) -> impl Iterator<Item = (&str, &[Entry])> {
         let lists = self.lists.iter().filter(|(_, entries)| !entries.is_empty());
-        let lists = lists.map(|(list, entries)| (list.title(), &entries[..]));
+        let lists = lists.map(|(list, entries)| (title_of(*list), &entries[..]));
         lists.chain([("Way back", std::slice::from_ref(&self.way_back))])
     }
 }

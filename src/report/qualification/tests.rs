@@ -5,11 +5,11 @@ use lifeboat_compare::{Features, Improvement, Mismatch, Rank, Regression};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::model::TestResult;
-use crate::qualify::{
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::qualify::{
     Account, Change, Check, Evidence, Refusal, StageRuns, Usage, find_defects, judge_stages,
 };
-use crate::scenario::Stage;
+use lifeboat_lab::internal::scenario::Stage;
 
 /// `runs` has a sketch for each drill that does not just pass.
 fn qualification(versions: [&str; 2], streams: &Value, runs: &[(Stage, &str)]) -> Qualification {

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use lifeboat_engine::internal::audit::{Kind, Rules, check, observe};
 use lifeboat_harness::StoreArea;
 use lifeboat_model::internal::NameFilter;
+use lifeboat_triage::internal::audit::{Kind, Rules, check, observe};
 use serde_json::json;
 
 use crate::support::context::{STREAM, TestContext};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use async_nats::Request;
-use lifeboat_drill::{DeliveryGuarantee, DrillResult, Fault, FindingKind, Result, SERVICE_FAULTS};
+use lifeboat_drill::{DeliveryGuarantee, DrillResult, FindingKind, Result};
+use lifeboat_spec::internal::{Fault, SERVICE_FAULTS};
 use tempfile::TempDir;
 
 use super::super::service::{ORDER, service};

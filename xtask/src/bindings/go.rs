@@ -1,7 +1,7 @@
 //! The methods of the Go client, formatted as gofmt does. The optional fields of a step are a struct.
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, pascal_case};
-use lifeboat_drill::{FAULTS, Fault, SERVICE_FAULTS};
+use lifeboat_spec::internal::{FAULTS, Fault, SERVICE_FAULTS};
 
 pub(super) fn file(methods: &[Method]) -> String {
     let functions: String = methods.iter().map(function).collect();

@@ -1,6 +1,6 @@
 //! A step as the signature and the documentation of a method, in any language.
 
-use lifeboat::internal::scenario::{
+use lifeboat_lab::internal::scenario::{
     FieldDocumentation, StepDocumentation, ValueKind, describe_steps,
 };
 

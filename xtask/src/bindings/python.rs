@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::method::{Kind, Method, NOTICE, Parameter, Returns, comment, quoted};
-use lifeboat_drill::{FAULTS, Fault, SERVICE_FAULTS};
+use lifeboat_spec::internal::{FAULTS, Fault, SERVICE_FAULTS};
 
 const INDENT: &str = "        ";
 const MAX_LINE: usize = 88;

@@ -26,11 +26,11 @@ use super::node::Node;
 use super::running::RunningDrill;
 use super::step_fields::Fields;
 use super::stream::Setting;
-use crate::spec::Fault;
+use lifeboat_spec::internal::Fault;
 
 pub use crate::environment::ClientKind as WorkloadPart;
-pub use crate::spec::{ExistingStream as IfExists, HostTools, MessageKind};
 pub use crate::steps::{Corruption, Direction, Key, Part as StorePart};
+pub use lifeboat_spec::internal::{ExistingStream as IfExists, HostTools, MessageKind};
 "#;
 
 pub(super) fn file(methods: &[Method]) -> String {

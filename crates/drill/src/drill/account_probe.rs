@@ -15,10 +15,10 @@ use super::subject_probe::probe_subjects;
 use crate::environment::{DrillContext, have_same_end, replicas_equal};
 use crate::history::{AccountFact, ProbeOutcome, PubAck};
 use crate::probe::{NAME, ProbeError, ProbeMessage, RESPONSE_TIMEOUT, receive};
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, Delivery};
 use lifeboat_model::internal::Digest;
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_spec::internal::StreamSpec;
 
 /// How long replicas get to store a probe message and its acknowledgement, so that the servers stop while they are idle.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(2);

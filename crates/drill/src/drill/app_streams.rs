@@ -11,9 +11,9 @@ use super::final_read::{SettledStream, patience, record_bounds};
 use super::replica_read_api;
 use crate::environment::{App, DrillContext, has_copied_all, replicas_equal, running_members};
 use crate::history::{AppEvent, Event};
-use crate::spec::StreamSpec;
 use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_spec::internal::StreamSpec;
 
 /// Finds the streams that applications use and that are not `declared`. Returns those to read from disk, and reads the others.
 pub(super) async fn read_app_streams(

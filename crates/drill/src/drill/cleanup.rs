@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 use crate::environment::{DrillContext, leader_state};
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
-use crate::spec::StreamSpec;
 use lifeboat_model::internal::RetentionPolicy;
+use lifeboat_spec::internal::StreamSpec;
 
 /// How long a replica may keep messages that all consumers have acknowledged. Servers remove those that they missed every
 /// 120 to 150 seconds (`defaultCheckInterestStateT` in their `stream.go`).

@@ -13,8 +13,8 @@ use crate::environment::{
     replicas_equal, running_members,
 };
 use crate::history::{AccountFact, Event};
-use crate::spec::StreamSpec;
 use lifeboat_model::internal::RetentionPolicy;
+use lifeboat_spec::internal::StreamSpec;
 
 /// How long replicas may take to become equal at the end, and consumers may make no progress. Elections and catching up take
 /// less, even on a busy machine.

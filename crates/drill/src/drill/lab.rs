@@ -20,8 +20,8 @@ use crate::checker::Run;
 use crate::environment::{DrillContext, DrillSettings, Guests, ProgressListener, Publisher};
 use crate::history::{Event, Observation, StepResult};
 use crate::scenario::{ScenarioRecorder, Source, TypedStep};
-use crate::spec::{AppSpec, Diagnostic, NodeSelector, StreamSpec};
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::{AppSpec, Diagnostic, NodeSelector, StreamSpec};
 
 /// The steps after which nothing shows what a stream had.
 const REMOVING_STEPS: [&str; 3] = ["purge", "delete_messages", "delete_stream"];

@@ -11,7 +11,7 @@ use super::lab_access::LabAccess;
 use crate::environment::{LoadCounters, Report};
 use crate::history::{Observation, StepResult};
 use crate::scenario::ScenarioRecorder;
-use crate::spec::{AppSpec, Diagnostic, NodeSelector};
+use lifeboat_spec::internal::{AppSpec, Diagnostic, NodeSelector};
 
 #[derive(Debug)]
 pub enum LabCommand {

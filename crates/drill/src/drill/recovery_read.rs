@@ -12,7 +12,7 @@ use super::account_read::consumer_state;
 use crate::checker::{consumer_violations, stream_changes};
 use crate::environment::DrillContext;
 use crate::history::{ConsumerState, IntendedStream, OutsideOperation, Presence};
-use crate::spec::StreamSpec;
+use lifeboat_spec::internal::StreamSpec;
 
 /// How long a stream that is not as intended may delay each step. Its consumers can still be electing their leaders.
 const STEP_DELAY: Duration = Duration::from_secs(2);

@@ -15,9 +15,9 @@ use serde_json::{Map, Value};
 use super::final_read::SettledStream;
 use crate::environment::{DrillContext, store_keys};
 use crate::history::Event;
-use crate::spec::StreamSpec;
 use lifeboat_archive::internal::{Archive, Level, Scan, StoreKeys};
 use lifeboat_model::internal::{Digest, Fingerprint, RemovalRules};
+use lifeboat_spec::internal::StreamSpec;
 
 /// What the files of a replica show.
 #[derive(Default)]

@@ -25,8 +25,8 @@ use crate::environment::{
 };
 use crate::history::{Event, HistoryError, HistoryWriter};
 use crate::scenario::{Scenario, Source};
-use crate::spec::Diagnostic;
 use crate::steps::NEEDS_REPOSITORY;
+use lifeboat_spec::internal::Diagnostic;
 
 /// A run that could not be recorded. All other problems are part of the result.
 #[derive(Debug, thiserror::Error)]

@@ -22,8 +22,8 @@ use crate::environment::{
 };
 use crate::history::{Event, HistoryWriter};
 use crate::scenario::{Scenario, Source};
-use crate::spec::Setup;
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::Setup;
 
 /// What happens after a server was found to hang.
 #[derive(Clone, Copy, PartialEq, Eq)]

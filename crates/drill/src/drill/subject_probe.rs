@@ -9,8 +9,8 @@ use lifeboat_wait::{Probe, until};
 use serde_json::{Map, Value};
 
 use crate::probe::{NAME, ProbeError, RESPONSE_TIMEOUT, is_enabled};
-use crate::spec::{example_subject, subjects_of};
 use lifeboat_client::internal::{Connection, OutgoingMessage, RequestError};
+use lifeboat_spec::internal::{example_subject, subjects_of};
 
 /// A stream has no listener during an election, which takes up to nine seconds.
 const LISTENS_WITHIN: Duration = Duration::from_secs(15);

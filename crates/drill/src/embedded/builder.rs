@@ -13,7 +13,7 @@ use super::stream::Stream;
 use super::values::{duration, number, path};
 use crate::history::{DeliveryGuarantee, LossScope};
 use crate::scenario::Document;
-use crate::spec::notation::{merge, parse_fields};
+use lifeboat_spec::internal::{merge, parse_fields};
 
 /// The cluster, the streams and the expectations of a drill.
 ///

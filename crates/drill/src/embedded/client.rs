@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::history::Roles;
-use crate::spec::AppSpec;
+use lifeboat_spec::internal::AppSpec;
 
 /// A client of the test, for [`RunningDrill::client`](crate::RunningDrill::client). A name converts into one.
 #[derive(Debug, Clone)]

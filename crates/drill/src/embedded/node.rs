@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::error::{Error, ErrorKind};
-use crate::spec::NodeSelector;
+use lifeboat_spec::internal::NodeSelector;
 
 /// A node, by its name or by its role. A role is resolved when the step runs, and steps return the node by its name.
 ///

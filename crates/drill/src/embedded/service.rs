@@ -4,7 +4,7 @@ use super::error::{ErrorKind, Result};
 use super::running::RunningDrill;
 use crate::drill::LabCommand;
 use crate::environment::Report;
-use crate::spec::Fault;
+use lifeboat_spec::internal::Fault;
 
 /// An item is the exact payload of a message, or an ID that its payload or its headers contain. Repeated calls add items.
 impl RunningDrill {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::values::{number, texts};
-use crate::spec::notation::merge;
+use lifeboat_spec::internal::merge;
 
 /// A stream that the drill creates. The workload publishes to it, and reads its consumers.
 #[derive(Debug, Clone)]

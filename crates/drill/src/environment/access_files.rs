@@ -1,7 +1,7 @@
 //! Collects the users and the TLS of production from the files that a scenario and its scripts name.
 
-use crate::access::{Access, Scripts};
-use crate::spec::Setup;
+use lifeboat_spec::internal::Setup;
+use lifeboat_spec::internal::access::{Access, Scripts};
 
 /// Checks the scripts and the users that a scenario names, and describes what applies to its commands.
 pub fn check_access(setup: &Setup) -> Result<Vec<String>, String> {

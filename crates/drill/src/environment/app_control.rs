@@ -14,7 +14,7 @@ use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
 use super::supervision::supervise;
 use crate::history::{AppEvent, InstanceChange, InstanceEvent};
-use crate::spec::AppSpec;
+use lifeboat_spec::internal::AppSpec;
 
 /// The time before an application with `restarts` starts again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);

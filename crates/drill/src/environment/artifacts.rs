@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use cp_r::CopyOptions;
 use serde::Serialize;
 
-use crate::access::remove_secrets;
 use crate::artifacts::{create_run_directory, write_json};
 use crate::checker::Run;
 use crate::model::TestResult;
-use crate::spec::{DEFINITIONS_COPY, Setup};
 use lifeboat_check::format::as_result;
+use lifeboat_spec::internal::access::remove_secrets;
+use lifeboat_spec::internal::{DEFINITIONS_COPY, Setup};
 
 const MONITORING: &str = "monitoring";
 /// No stream has a dot in its name.

@@ -12,11 +12,11 @@ use super::progress_checker::ProgressChecker;
 use super::step_error::{Outcome, failed, not_run};
 use super::workload::Publisher;
 use crate::history::{ClientEvent, Event};
-use crate::spec::ExistingStream;
 use lifeboat_archive::internal::Consumer;
 use lifeboat_archive::internal::offline::{BackupFiles, MessageFilter, read_messages};
 use lifeboat_engine::internal::backup::{BackupSummary, Overrides, RestoreOptions, RestoreSummary};
 use lifeboat_model::internal::finding::{Allowances, topics};
+use lifeboat_spec::internal::ExistingStream;
 
 impl DrillContext<'_> {
     /// Waits for a transfer in the background, and records its result.

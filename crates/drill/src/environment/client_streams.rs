@@ -6,7 +6,7 @@ use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
 use super::workload::Publisher;
 use crate::history::{AppConsumer, AppEvent, ConsumerRules};
-use crate::spec::{Config, StreamSpec, change_consumer_fields};
+use lifeboat_spec::internal::{Config, StreamSpec, change_consumer_fields};
 
 impl DrillContext<'_> {
     /// The streams that applications use, and that the scenario does not declare.

@@ -13,7 +13,7 @@ use super::release::Release;
 use super::server_config::{FIRST_DOMAIN, configured};
 use super::servers::{Servers, request_for};
 use super::settings::DrillSettings;
-use crate::spec::{ClusterSpec, Setup, StreamSpec};
+use lifeboat_spec::internal::{ClusterSpec, Setup, StreamSpec};
 
 pub(crate) const NEEDS_KUBERNETES: &str = "a scenario with [kubernetes] runs only with `drill run --runtime kubernetes --kube-context NAME`";
 

@@ -4,7 +4,7 @@ use lifeboat_harness::{ConfigError, Error as HarnessError, ServerBinary, ServerC
 
 use super::server_config::ConfiguredSetup;
 use super::servers::find_named;
-use crate::spec::Setup;
+use lifeboat_spec::internal::Setup;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigCheckError {

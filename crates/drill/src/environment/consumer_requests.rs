@@ -10,8 +10,8 @@ use super::step_error::{Outcome, failed, not_run};
 use super::stream_update::repeat;
 use crate::history::{AccountFact, Event};
 use crate::model::ConsumerRules;
-use crate::spec::{Config, StreamSpec, change_consumer_fields};
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_spec::internal::{Config, StreamSpec, change_consumer_fields};
 
 /// The status of a request that is wrong in itself.
 const BAD_REQUEST: u16 = 400;

@@ -17,7 +17,7 @@ use super::step_error::{Outcome, StepError, failed, not_run};
 use super::workload::Publisher;
 use super::workload::Recorder;
 use crate::history::{AccountFact, Event, Observation, ServiceFact};
-use crate::spec::{ClusterSpec, NodeSelector, Setup, StreamSpec};
+use lifeboat_spec::internal::{ClusterSpec, NodeSelector, Setup, StreamSpec};
 
 pub(crate) struct DrillContext<'a> {
     pub(crate) setup: &'a Setup,

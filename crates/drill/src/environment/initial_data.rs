@@ -10,7 +10,6 @@ use time::OffsetDateTime;
 
 use super::context::DrillContext;
 use crate::history::{AccountFact, Event, HistoryWriter};
-use crate::spec::StreamSpec;
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::offline::{BackupFiles, MessageFilter, assess, read_messages};
 use lifeboat_client::internal::Connection;
@@ -18,6 +17,7 @@ use lifeboat_engine::internal::backup::{Overrides, RestoreOptions, restore_strea
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::count;
 use lifeboat_model::internal::finding::{Allowances, topics};
+use lifeboat_spec::internal::StreamSpec;
 
 /// The most messages of one backup. Checkers keep the whole history in memory.
 const MAX_MESSAGES: u64 = 1_000_000;

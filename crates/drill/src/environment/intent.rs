@@ -14,8 +14,8 @@ use crate::history::{
     AccountFact, Event, IntendedConsumer, IntendedStream, OBSERVED, OutsideOperation, Presence,
     STANDBY, StepResult,
 };
-use crate::spec::StreamSpec;
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_spec::internal::StreamSpec;
 
 type Config = Map<String, Value>;
 

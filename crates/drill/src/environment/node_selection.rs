@@ -7,7 +7,7 @@ use lifeboat_wait::{Probe, until};
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
-use crate::spec::NodeSelector;
+use lifeboat_spec::internal::NodeSelector;
 
 const LEADER_WITHIN: Duration = Duration::from_secs(30);
 

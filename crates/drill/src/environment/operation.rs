@@ -1,6 +1,6 @@
 //! The changes that steps make to a release.
 
-use crate::spec::ChartSpec;
+use lifeboat_spec::internal::ChartSpec;
 
 #[cfg_attr(
     not(feature = "kubernetes"),

@@ -10,7 +10,7 @@ use lifeboat_wait::{Probe, until};
 use super::consumer_requests::changed;
 use super::context::DrillContext;
 use super::step_error::{Outcome, failed, not_run};
-use crate::spec::Config;
+use lifeboat_spec::internal::Config;
 
 /// An election takes up to nine seconds, and can fail.
 const RESPONSE_WITHIN: Duration = Duration::from_secs(30);

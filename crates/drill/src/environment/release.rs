@@ -12,8 +12,8 @@ use lifeboat_kubernetes::{Chart, Error, Goal, ReleaseOptions, Summary, check_cha
 
 use super::operation::Operation;
 use super::step_error::{Outcome, StepError, failed, not_run};
-use crate::spec::{ChartSpec, ReleaseSpec, Setup};
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::{ChartSpec, ReleaseSpec, Setup};
 
 pub(crate) struct Release {
     inner: lifeboat_kubernetes::Release,

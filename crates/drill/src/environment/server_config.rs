@@ -11,7 +11,7 @@ use lifeboat_harness::{Cluster, ClusterBuilder, ConfigError};
 
 use super::access_files::read_access;
 use crate::model::ConfigUsage;
-use crate::spec::{ClusterSpec, Setup, StreamSpec, import_prefixes};
+use lifeboat_spec::internal::{ClusterSpec, Setup, StreamSpec, import_prefixes};
 
 /// The JetStream domains of the first cluster and the recovery cluster, if leaf nodes connect them.
 pub(super) const FIRST_DOMAIN: &str = "first";

@@ -7,7 +7,7 @@ use lifeboat_harness::{ServerBinary, ServerRequest, ServerSource};
 use semver::Version;
 
 use super::settings::DrillSettings;
-use crate::spec::{ClusterSpec, Setup};
+use lifeboat_spec::internal::{ClusterSpec, Setup};
 
 /// Server binaries of the versions that a scenario names.
 pub(crate) struct Servers {

@@ -12,8 +12,8 @@ use super::initial_data::restore_initial;
 use super::stream_update::repeat;
 use super::workload::connect;
 use crate::history::{AccountFact, Event};
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_spec::internal::StreamSpec;
 
 /// How long a new cluster may take to create a stream.
 const CREATED_WITHIN: Duration = Duration::from_secs(30);

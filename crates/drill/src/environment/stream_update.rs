@@ -6,8 +6,8 @@ use lifeboat_wait::{Probe, until};
 use serde_json::Value;
 
 use super::step_error::{Outcome, failed};
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_spec::internal::StreamSpec;
 
 /// Changes some fields of a configuration, and keeps the others. Repeat it while it is pending: right after a fault,
 /// requests can fail.

@@ -7,9 +7,9 @@ use lifeboat_harness::{Direction, Passage};
 use super::gate::{Gate, Treatment};
 use super::targets::Targets;
 use crate::history::{AppConsumer, AppDelivery, PublishOutcome};
-use crate::spec::MessageKind;
 use crate::traffic::jetstream::{ACK_PREFIX, AckSubject, Response};
 use lifeboat_archive::internal::protocol::{Message, text};
+use lifeboat_spec::internal::MessageKind;
 
 /// The most acknowledgements that wait for a confirmation. Beyond that, all are forgotten.
 const MAX_UNCONFIRMED: usize = 4096;

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use crate::history::{AppConsumer, AppEvent};
 use crate::model::matches;
-use crate::spec::{StreamSpec, subjects_of};
+use lifeboat_spec::internal::{StreamSpec, subjects_of};
 
 #[derive(Debug, Default)]
 pub(crate) struct Targets {

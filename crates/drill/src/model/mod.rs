@@ -10,5 +10,5 @@ pub use lifeboat_check::model::{
 pub use shell::{quote, quote_path};
 
 pub(crate) use lifeboat_check::model::{
-    ConsumerRules, Routing, Transform, intersection, is_bucket, is_stream_full, matches,
+    ConsumerRules, Routing, is_bucket, is_stream_full, matches,
 };

@@ -12,8 +12,8 @@ use glob::Pattern;
 use super::file::Scenario;
 use super::load::load;
 
-use crate::spec::Diagnostic;
 use lifeboat_model::internal::{Digest, did_you_mean};
+use lifeboat_spec::internal::Diagnostic;
 
 /// The scenarios that run everywhere, and by default.
 const CORE: &str = "scenarios/core";

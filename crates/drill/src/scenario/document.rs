@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use toml_writer::ToTomlKey as _;
 
 use super::typed_step::TypedStep;
-use crate::spec::notation::{assignments, inline};
+use lifeboat_spec::internal::{assignments, inline};
 
 /// A scenario file that is written from top to bottom.
 #[derive(Debug, Default)]
@@ -99,7 +99,7 @@ impl Document {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spec::notation::parse_fields;
+    use lifeboat_spec::internal::parse_fields;
 
     #[test]
     fn a_comment_stands_directly_above_its_table() {

@@ -8,12 +8,12 @@ use schemars::JsonSchema;
 use semver::{Version, VersionReq};
 use serde::Deserialize;
 
-use crate::spec::{
+use crate::steps::Step;
+use lifeboat_spec::internal::{
     AppTable, At, ClusterTable, ConfineEntry, Confinement, ContextEntry, Definitions, Effects,
     ExpectTable, Expectations, MAX_REPLICAS, Paths, ReleaseTable, Result, Scope, Setup, SpecError,
     StreamSpec, StreamTable, WorkloadTable, resolve_contexts, resolve_streams,
 };
-use crate::steps::Step;
 
 const DEFAULT_GUARANTEE: &str = "custom";
 

@@ -10,7 +10,7 @@ use toml::de::{DeTable, Deserializer};
 use super::file::{File, LabKnowledge, Scenario, Upgraded};
 use super::{mistakes, short_form};
 use crate::compat::scenario::Upgrade;
-use crate::spec::{Diagnostic, Result, SpecError};
+use lifeboat_spec::internal::{Diagnostic, Result, SpecError};
 
 /// The JSON schema of scenario files.
 pub fn schema() -> Schema {

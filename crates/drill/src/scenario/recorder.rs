@@ -11,9 +11,8 @@ use super::file::{LabKnowledge, Scenario};
 use super::load::{load, load_unfinished, reload_unfinished};
 use super::parts::Parts;
 use super::typed_step::TypedStep;
-use crate::spec::notation::parse_fields;
-use crate::spec::{Diagnostic, StreamSpec};
 use crate::steps::Step;
+use lifeboat_spec::internal::{Diagnostic, StreamSpec, parse_fields};
 
 /// Shorter pauses between steps are not recorded.
 const MIN_PAUSE: Duration = Duration::from_millis(200);

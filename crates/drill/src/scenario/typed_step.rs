@@ -4,8 +4,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::short_form::main_field;
-use crate::spec::notation::{assignments, parse_fields};
-use crate::spec::{Diagnostic, NodeSelector};
+use lifeboat_spec::internal::{Diagnostic, NodeSelector, assignments, parse_fields};
 
 /// A step such as `kill = { node = "leader of ORDERS" }`.
 #[derive(Debug, Clone)]

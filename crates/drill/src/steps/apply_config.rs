@@ -3,7 +3,7 @@
 use serde_json::Map;
 
 use super::prelude::*;
-use lifeboat_engine::internal::config_files::{Action as PlanAction, Plan, apply, read};
+use lifeboat_config::internal::{Action as PlanAction, Plan, apply, read};
 use lifeboat_model::internal::finding::Kind;
 
 /// Create the streams and consumers of saved configurations that do not exist

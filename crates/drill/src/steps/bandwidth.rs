@@ -4,7 +4,7 @@ use lifeboat_harness::Capability;
 
 use super::partition::{check_name, write_sides};
 use super::prelude::*;
-use crate::spec::Size;
+use lifeboat_spec::internal::Size;
 
 /// Limit the bandwidth of the network between nodes
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::FaultSettings;
-use crate::spec::{Fault, Time};
+use lifeboat_spec::internal::{Fault, Time};
 
 const MAX_CALL: u64 = 1000;
 

@@ -4,9 +4,9 @@ use super::begin_backup::SLOW_CHUNK;
 use super::prelude::*;
 use super::restore::{changed_fields, check_changes, write_changes};
 use crate::environment::{NamedBackup, Transfer, TransferResult, restore_options};
-use crate::spec::{Config, ExistingStream, fields_of};
 use lifeboat_client::internal::RestoreTuning;
 use lifeboat_engine::internal::backup::restore_stream;
+use lifeboat_spec::internal::{Config, ExistingStream, fields_of};
 
 /// Start a restore that runs while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -15,7 +15,7 @@ pub struct BeginRestore {
     /// Backup to restore
     backup: At<String>,
     /// Number of replicas [default: as in the backup]
-    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
+    #[schemars(range(min = 1, max = lifeboat_spec::internal::MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Fields of the stream configuration to change
     #[serde(default)]

@@ -4,7 +4,7 @@ use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::ConsumerRequests;
-use crate::spec::{Config, change_consumer_fields};
+use lifeboat_spec::internal::{Config, change_consumer_fields};
 
 /// Create a consumer, which does not exist before this step
 ///

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{Aim, Effect};
-use crate::spec::{MessageKind, Time};
+use lifeboat_spec::internal::{MessageKind, Time};
 
 /// Delay the next message of a kind, and all that follows it on its connection
 ///

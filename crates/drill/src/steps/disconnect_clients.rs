@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{Aim, Effect};
-use crate::spec::{MessageKind, Time};
+use lifeboat_spec::internal::{MessageKind, Time};
 
 /// Close all connections of your clients, now or at a message
 ///

@@ -4,7 +4,7 @@ use lifeboat_model::internal::count;
 
 use super::prelude::*;
 use crate::environment::DrivenOrders;
-use crate::spec::{Time, check_command};
+use lifeboat_spec::internal::{Time, check_command};
 
 const MAX_ORDERS: u64 = 100_000;
 

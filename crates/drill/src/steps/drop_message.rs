@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{Aim, Effect};
-use crate::spec::MessageKind;
+use lifeboat_spec::internal::MessageKind;
 
 const MAX_MESSAGES: u64 = 1_000_000;
 

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::OrderSource;
-use crate::spec::{Fault, OrderTemplate, check_command};
+use lifeboat_spec::internal::{Fault, OrderTemplate, check_command};
 
 /// Place one order at a time, and let a fault hit its next call to a dependency, until an order meets no fault
 ///

@@ -5,11 +5,10 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::prelude::*;
-use crate::access::command_name;
 use crate::environment::{Launch, RunningCommand};
 use crate::history::{AccountFact, Clue, CommandRecord};
-use crate::spec::Confinement;
-use crate::spec::{CommandSpec, HostTools};
+use lifeboat_spec::internal::access::command_name;
+use lifeboat_spec::internal::{CommandSpec, Confinement, HostTools};
 
 /// The start of the commands that earlier releases have generated. It hides the user's Kubernetes cluster.
 pub const NO_KUBERNETES: &str = "export KUBECONFIG=/dev/null KUBERNETES_SERVICE_HOST=;";

@@ -6,7 +6,7 @@ use lifeboat_wait::pause_for;
 
 use super::prelude::*;
 use crate::environment::{holders, running_members};
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 

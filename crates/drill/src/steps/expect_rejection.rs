@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 
 use super::prelude::*;
 use crate::environment::connect_as;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 

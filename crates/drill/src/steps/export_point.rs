@@ -1,7 +1,7 @@
 //! Turns a point of a continuous backup into a backup.
 
 use super::prelude::*;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// Export a point of `start_backups` as a backup, for `restore` or `restore_account`
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

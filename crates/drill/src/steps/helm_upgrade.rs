@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::Operation;
-use crate::spec::{ChartSpec, check_chart_name};
+use lifeboat_spec::internal::{ChartSpec, check_chart_name};
 
 /// Upgrade the release, and wait until all pods are replaced and ready
 ///

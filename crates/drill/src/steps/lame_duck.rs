@@ -1,7 +1,7 @@
 //! Stops a server in lame duck mode, with a deadline.
 
 use super::prelude::*;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// Put a server into lame duck mode, and wait until it has exited. `stop` does the same without a deadline
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

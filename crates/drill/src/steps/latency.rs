@@ -6,7 +6,7 @@ use lifeboat_harness::Capability;
 
 use super::partition::{check_name, write_sides};
 use super::prelude::*;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// Servers close connections that are slower.
 const MAX_DELAY: Duration = Duration::from_secs(60);

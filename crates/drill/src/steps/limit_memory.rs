@@ -3,7 +3,7 @@
 use lifeboat_harness::Capability;
 
 use super::prelude::*;
-use crate::spec::Size;
+use lifeboat_spec::internal::Size;
 
 /// Limit the memory of a server; it is killed if it needs more
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::environment::{DrillContext, Outcome};
-use crate::spec::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
+use lifeboat_spec::internal::{ClusterPlan, RELEASE_STEPS, Result, SHARED_STEPS, Scope};
 
 pub use corrupt::{Corruption, Part};
 pub use exec::NO_KUBERNETES;

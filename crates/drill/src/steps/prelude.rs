@@ -10,6 +10,6 @@ pub(super) use serde_json::{Value, json};
 pub(super) use super::Action;
 pub(super) use crate::environment::{DrillContext, Outcome, StepError, failed, not_run};
 pub(super) use crate::history::Event;
-pub(super) use crate::spec::{
+pub(super) use lifeboat_spec::internal::{
     At, ClusterPlan, NodeSelector, Nodes, PlannedState, Result, Scope, Within,
 };

@@ -12,8 +12,8 @@ use super::prelude::*;
 use super::release_subjects::unused_subject;
 use crate::environment::{change_stream, change_unavailable_stream, set_field};
 use crate::history::STANDBY;
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, StreamState};
+use lifeboat_spec::internal::StreamSpec;
 
 /// Promote a mirror, or the standby of a stream: it takes over the subjects of its upstream, which may be unavailable
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -10,10 +10,9 @@ use tokio::time::timeout;
 
 use super::prelude::*;
 use crate::environment::{ANSWER_WITHIN, BULK_IN_FLIGHT, MAX_REPUBLISHED, Publisher, RETRY_DELAY};
-use crate::spec::notation::merge;
-use crate::spec::{Config, MessageForm, PublishMode};
 use lifeboat_client::internal::OutgoingMessage;
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::{Config, MessageForm, PublishMode, merge};
 
 const MAX_MESSAGES: u64 = 10_000_000;
 const WITHIN: Duration = Duration::from_secs(120);

@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use super::prelude::*;
 use super::read_objects::object_bucket;
-use crate::spec::Size;
 use lifeboat_model::internal::Digest;
+use lifeboat_spec::internal::Size;
 
 const MAX_OBJECTS: u64 = 10_000;
 /// Objects are kept in memory.

@@ -7,7 +7,7 @@ use lifeboat_client::internal::{Connection, RequestError};
 use tokio::time::timeout;
 
 use super::prelude::*;
-use crate::spec::StreamSpec;
+use lifeboat_spec::internal::StreamSpec;
 
 /// The meta leader carries out a request for a stream whose nodes are away, but no server responds.
 const RESPONSE_WITHIN: Duration = Duration::from_secs(2);

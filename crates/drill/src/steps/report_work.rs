@@ -1,7 +1,7 @@
 //! Reads the work that a service has done.
 
 use super::prelude::*;
-use crate::spec::check_command;
+use lifeboat_spec::internal::check_command;
 
 /// Run a command that prints a line with the ID for each piece of work that your service has done
 ///

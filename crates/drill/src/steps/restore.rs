@@ -4,8 +4,10 @@ use serde_json::Map;
 
 use super::prelude::*;
 use crate::environment::{NamedBackup, ProgressChecker, restore_options};
-use crate::spec::{Config, ExistingStream, MAX_REPLICAS, Place, config_fields, fields_of};
 use lifeboat_engine::internal::backup::restore_stream;
+use lifeboat_spec::internal::{
+    Config, ExistingStream, MAX_REPLICAS, Place, config_fields, fields_of,
+};
 
 /// Restore a stream from a backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -14,7 +16,7 @@ pub struct Restore {
     /// Backup to restore
     backup: At<String>,
     /// Number of replicas [default: as in the backup]
-    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
+    #[schemars(range(min = 1, max = lifeboat_spec::internal::MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Fields of the stream configuration to change
     #[serde(default)]

@@ -5,11 +5,11 @@ use serde_json::Map;
 use super::backup_account::JOBS;
 use super::prelude::*;
 use crate::environment::restore_options;
-use crate::spec::ExistingStream;
 use lifeboat_engine::internal::backup::{
     AccountRestoreOptions, Action as RestoreAction, plan_account, restore_account,
 };
 use lifeboat_model::internal::NameFilter;
+use lifeboat_spec::internal::ExistingStream;
 
 /// Restore all streams of an account backup
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -5,10 +5,10 @@ use std::time::Duration;
 use serde_json::Map;
 
 use super::prelude::*;
-use crate::spec::ExistingStream;
 use lifeboat_archive::internal::offline::SystemFiles;
 use lifeboat_engine::internal::backup::Action as RestoreAction;
 use lifeboat_engine::internal::system::{SystemRestoreOptions, plan_system, restore_system};
+use lifeboat_spec::internal::ExistingStream;
 
 /// How long the clients of the drill may take to log in, after servers have rejected them for a while.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(30);

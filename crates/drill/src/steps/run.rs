@@ -3,7 +3,7 @@
 use lifeboat_wait::pause_for;
 
 use super::prelude::*;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// Let the workload run for some time, such as `run = "10s"`
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

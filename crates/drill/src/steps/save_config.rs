@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::prelude::*;
 use lifeboat_archive::internal::offline::BackupFiles;
 use lifeboat_archive::internal::{Consumer, Level, Scan};
-use lifeboat_engine::internal::config_files::{SaveOptions, save};
+use lifeboat_config::internal::{SaveOptions, save};
 use lifeboat_model::internal::finding::Kind;
 
 /// Save the configurations of all streams and consumers as files

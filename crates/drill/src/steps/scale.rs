@@ -2,8 +2,8 @@
 
 use super::prelude::*;
 use crate::environment::Operation;
-use crate::spec::MAX_CLUSTER_NODES;
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::MAX_CLUSTER_NODES;
 
 /// Set the number of pods, and wait until their servers run
 ///

@@ -3,7 +3,7 @@
 use lifeboat_model::internal::count;
 
 use super::prelude::*;
-use crate::spec::{OrderTemplate, Time};
+use lifeboat_spec::internal::{OrderTemplate, Time};
 
 const MAX_ORDERS: u64 = 100_000;
 

@@ -3,7 +3,7 @@
 use lifeboat_harness::Capability;
 
 use super::prelude::*;
-use crate::spec::Size;
+use lifeboat_spec::internal::Size;
 
 /// Slow down or stall the disk of a running server, until `repair_disk` or until it is paused or stopped
 ///

@@ -1,7 +1,7 @@
 //! Starts a continuous backup.
 
 use super::prelude::*;
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// Back up the account continuously to a repository, while later steps run
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

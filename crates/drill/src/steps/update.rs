@@ -6,9 +6,9 @@ use lifeboat_wait::{Probe, until};
 
 use super::prelude::*;
 use crate::environment::{change_unavailable_stream, changed_fields};
-use crate::spec::{Config, Place, config_fields, fields_of, subjects_of};
 use lifeboat_client::internal::RequestError;
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_spec::internal::{Config, Place, config_fields, fields_of, subjects_of};
 
 /// An election takes up to nine seconds, and can fail.
 const UPDATED_WITHIN: Duration = Duration::from_secs(30);

@@ -3,7 +3,7 @@
 use lifeboat_harness::{Capability, NodeState};
 
 use super::prelude::*;
-use crate::spec::ServerVersion;
+use lifeboat_spec::internal::ServerVersion;
 
 /// Restart a node with another server version
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

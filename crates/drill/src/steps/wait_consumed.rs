@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use crate::environment::{CONSUMED_WITHIN, wait_at_most};
-use crate::spec::Time;
+use lifeboat_spec::internal::Time;
 
 /// A service can start its worker in the background, and a library takes its time to replace an ordered consumer.
 const WORKER_WITHIN: std::time::Duration = std::time::Duration::from_secs(20);

@@ -37,7 +37,7 @@ impl Action for WaitReady {
         if let Some(release) = context.clusters.release() {
             let within = self
                 .within
-                .map_or(crate::spec::PODS_WITHIN, |within| *within);
+                .map_or(lifeboat_spec::internal::PODS_WITHIN, |within| *within);
             release.wait_ready(cluster, within).await?;
         }
         cluster.wait_ready(*self.within.unwrap_or_default()).await?;

@@ -8,9 +8,9 @@ use serde_json::Map;
 use super::prelude::*;
 use crate::environment::{check_complete, is_complete, leader_state, read_replica_reports};
 use crate::history::Shortfall;
-use crate::spec::{MAX_REPLICAS, StreamSpec};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::{count, RemovalRules};
+use lifeboat_model::internal::{RemovalRules, count};
+use lifeboat_spec::internal::{MAX_REPLICAS, StreamSpec};
 
 /// Wait until a stream and its durable consumers have finished any move and have complete replicas, and its standby the same messages
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
@@ -19,7 +19,7 @@ pub struct WaitReplicas {
     /// Stream to wait for
     stream: At<String>,
     /// Number of complete replicas [default: those of the configuration, or `expect.replicas`]
-    #[schemars(range(min = 1, max = crate::spec::MAX_REPLICAS))]
+    #[schemars(range(min = 1, max = lifeboat_spec::internal::MAX_REPLICAS))]
     replicas: Option<At<u64>>,
     /// Time limit [default: 60s]
     #[serde(default)]

@@ -2,8 +2,8 @@
 
 use crate::checker::{AppMetrics, Run};
 use crate::history::{DRIVER, SENDER};
-use crate::spec::AppSpec;
 use lifeboat_model::internal::count;
+use lifeboat_spec::internal::AppSpec;
 
 /// The most ranges of lost messages in a text. `result.json` has more.
 const MAX_RANGES: usize = 3;

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::Receiver;
 use super::error::{BackupError, Result};
 
 /// Waits for a blocking task. Converts a panic to an error.
-pub(super) async fn join<T: 'static>(task: Task<T>) -> Result<T> {
+pub async fn join<T: 'static>(task: Task<T>) -> Result<T> {
     task.await.map_err(|error| BackupError::Io {
         what: String::from("processing the archive"),
         source: io::Error::other(error),
@@ -17,7 +17,7 @@ pub(super) async fn join<T: 'static>(task: Task<T>) -> Result<T> {
 }
 
 /// Runs blocking work in another thread. Converts a panic to an error.
-pub(crate) async fn run_blocking<T: Send + 'static>(
+pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
     join(lifeboat_wait::spawn_blocking(work)).await

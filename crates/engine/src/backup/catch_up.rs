@@ -15,14 +15,14 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Asks the servers of an account's streams for their health.
 #[derive(Debug, Clone)]
-pub(crate) struct FollowerHealth {
-    pub(crate) system: Connection,
+pub struct FollowerHealth {
+    pub system: Connection,
     /// The id of the account.
-    pub(crate) account: String,
+    pub account: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CatchUp {
+pub enum CatchUp {
     Finished,
     Unfinished,
     Unknown,
@@ -30,7 +30,7 @@ pub(super) enum CatchUp {
 
 impl CatchUp {
     /// Returns how long the leader has to report every follower as current.
-    pub(super) fn patience(self) -> Duration {
+    pub fn patience(self) -> Duration {
         match self {
             Self::Finished => Duration::from_millis(300),
             Self::Unknown => Duration::from_secs(2),
@@ -41,7 +41,7 @@ impl CatchUp {
 }
 
 impl FollowerHealth {
-    pub(super) async fn check(&self, info: &StreamInfo) -> CatchUp {
+    pub async fn check(&self, info: &StreamInfo) -> CatchUp {
         let followers = info.followers();
         let body = json!({ "account": self.account, "stream": info.name() });
         let is_healthy = |payload: &[u8]| {

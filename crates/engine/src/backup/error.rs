@@ -260,13 +260,13 @@ impl From<OfflineError> for BackupError {
 
 impl BackupError {
     /// Returns a constructor for the failure of a file operation.
-    pub(crate) fn io(doing: &str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub fn io(doing: &str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let what = format!("{doing} {}", path.display());
         move |source| Self::Io { what, source }
     }
 
     /// Returns a constructor for the failure of a request.
-    pub(crate) fn request(doing: impl Into<String>) -> impl FnOnce(RequestError) -> Self {
+    pub fn request(doing: impl Into<String>) -> impl FnOnce(RequestError) -> Self {
         let doing = doing.into();
         move |source| Self::Request { doing, source }
     }
@@ -303,7 +303,7 @@ impl BackupError {
     }
 
     /// Returns what the user can do, if single messages can't be read now.
-    pub(super) fn remedy_of_barred_read(&self) -> Option<String> {
+    pub fn remedy_of_barred_read(&self) -> Option<String> {
         let Self::Request { source, .. } = self else {
             return None;
         };
@@ -315,7 +315,7 @@ impl BackupError {
         matches!(self, Self::ComparisonIncomplete { .. })
     }
 
-    pub(super) fn is_stream_not_found(&self) -> bool {
+    pub fn is_stream_not_found(&self) -> bool {
         matches!(
             self,
             Self::StreamNotFound { .. } | Self::StreamDeleted { .. }
@@ -323,7 +323,7 @@ impl BackupError {
     }
 
     /// Whether another snapshot may succeed after this failure. A server may send complete data the next time.
-    pub(super) fn is_transient(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         matches!(
             self,
             Self::DamagedSnapshot { .. } | Self::IncompleteSnapshot { .. } | Self::NoLeader { .. }
@@ -342,7 +342,7 @@ impl BackupError {
     }
 }
 
-pub(super) fn check_name(stream: &str) -> Result<()> {
+pub fn check_name(stream: &str) -> Result<()> {
     if lifeboat_archive::internal::is_valid_name(stream) {
         return Ok(());
     }

@@ -5,13 +5,9 @@
 
 // The jobs.
 mod compare;
-mod consumer_restore;
 mod plan;
-mod recovery;
-mod republish;
 mod restore;
 mod save;
-mod tally;
 
 // What they share.
 mod account_progress;
@@ -19,11 +15,11 @@ mod blocking;
 mod catch_up;
 mod delete_stream;
 mod error;
-mod family;
-mod newer;
+pub(crate) mod family;
+pub(crate) mod newer;
 mod options;
 mod overrides;
-mod preservation;
+pub(crate) mod preservation;
 mod progress;
 mod reservations;
 mod restore_job;
@@ -33,7 +29,7 @@ mod slots;
 mod stream_backup;
 mod subject_guard;
 mod summary;
-mod undo;
+pub(crate) mod undo;
 
 pub(crate) mod internal;
 
@@ -48,7 +44,6 @@ pub use restore::restore_stream::restore_stream;
 pub use save::backup_stream::back_up_stream;
 pub use summary::{BackupSummary, RestoreSummary};
 
-pub(crate) use blocking::run_blocking;
 pub(crate) use plan::kept_upstreams::{KeptLink, check_kept_links};
 pub(crate) use plan::plan_account::plan_account_offline;
 pub(crate) use plan::replaced_copies::refuse_replaced_readers;
@@ -60,11 +55,5 @@ pub(crate) use plan::upstream_state::UpstreamState;
 pub(crate) use reservations::Reservations;
 pub(crate) use restore::restore_account::restore_streams_of;
 pub(crate) use restore::restore_stream::RestoreTarget;
-pub(crate) use restore_job::{Stop, run_until};
-pub(crate) use restore_marker::has_marker;
 pub(crate) use save::backup_account::back_up_accounts;
 pub(crate) use save::backup_stream::now;
-pub(crate) use slots::Slots;
-pub(crate) use subject_guard::{
-    is_withdrawn, placeholder_of, restore_subjects, withdrawn_subjects,
-};

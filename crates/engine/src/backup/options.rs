@@ -94,11 +94,11 @@ pub enum IfExists {
 #[derive(Debug, Clone)]
 pub struct KeepNewer {
     /// A plan backs the stream up to predict the merge. It can't call that code directly, because backups use plans.
-    pub(crate) back_up: BackUp,
+    pub back_up: BackUp,
     /// The one consumer that a replacement takes from its backup, in place of the messages.
-    pub(crate) only_consumer: Option<String>,
+    pub only_consumer: Option<String>,
     /// Set by a recovery, which has predicted the merge itself.
-    pub(crate) family: Option<Family>,
+    pub family: Option<Family>,
 }
 
 /// Backs a stream up to a directory, and returns what that lacks.

@@ -16,23 +16,23 @@ use super::stream_backup::StreamBackup;
 use lifeboat_client::internal::{Connection, Turn};
 
 /// Is ready when the user stops a restore.
-pub(crate) type Stop<'a> = Shared<BoxFuture<'a, ()>>;
+pub type Stop<'a> = Shared<BoxFuture<'a, ()>>;
 
 /// A stream to restore.
-pub(super) struct RestoreJob<'a> {
-    pub(super) connection: &'a Connection,
-    pub(super) backup: &'a StreamBackup,
-    pub(super) plan: &'a RestorePlan,
-    pub(super) options: &'a RestoreOptions,
-    pub(super) progress: &'a dyn Progress,
-    pub(super) stop: Stop<'a>,
+pub struct RestoreJob<'a> {
+    pub connection: &'a Connection,
+    pub backup: &'a StreamBackup,
+    pub plan: &'a RestorePlan,
+    pub options: &'a RestoreOptions,
+    pub progress: &'a dyn Progress,
+    pub stop: Stop<'a>,
     pub(super) turn: &'a JobTurn,
     /// The size limits of the streams that the same restore has created.
     pub(super) reservations: &'a Reservations,
     /// What its comparison could not check.
-    pub(super) unchecked: &'a std::sync::OnceLock<String>,
+    pub unchecked: &'a std::sync::OnceLock<String>,
     /// What a restored mirror skips of its upstream.
-    pub(super) gap: &'a std::sync::OnceLock<String>,
+    pub gap: &'a std::sync::OnceLock<String>,
     /// What the replicas of the restored stream disagree on.
     pub(super) disagreement: &'a std::sync::OnceLock<String>,
     /// The upstreams of the sources that keep their temporary start.
@@ -132,7 +132,7 @@ impl RestoreJob<'_> {
     }
 
     /// Runs an operation until it ends or the restore is stopped.
-    pub(super) fn run<T>(
+    pub fn run<T>(
         &self,
         operation: impl Future<Output = Result<T>>,
     ) -> impl Future<Output = Result<T>> {
@@ -141,7 +141,7 @@ impl RestoreJob<'_> {
 }
 
 /// Runs an operation until it ends or `stop` is ready.
-pub(crate) fn run_until<T>(
+pub fn run_until<T>(
     stop: &Stop<'_>,
     operation: impl Future<Output = Result<T>>,
 ) -> impl Future<Output = Result<T>> {

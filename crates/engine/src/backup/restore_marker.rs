@@ -54,7 +54,7 @@ pub(super) fn set_metadata(config: &mut Map<String, Value>, key: &str, value: &s
     metadata[key] = Value::from(value);
 }
 
-pub(crate) fn has_marker(config: &Value) -> bool {
+pub fn has_marker(config: &Value) -> bool {
     config["metadata"].get(KEY).is_some()
 }
 

@@ -13,7 +13,7 @@ const SMALL_STREAM_TIME: Duration = Duration::from_millis(2);
 /// Each keeps files open.
 const MAX_SMALL_STREAMS: u32 = 8;
 
-pub(crate) struct Slots {
+pub struct Slots {
     free: Semaphore,
     count: usize,
     of_large_stream: u32,
@@ -26,7 +26,7 @@ fn small_streams_per_job(round_trip: Duration) -> u32 {
 }
 
 impl Slots {
-    pub(crate) fn new(jobs: usize, round_trip: Duration) -> Self {
+    pub fn new(jobs: usize, round_trip: Duration) -> Self {
         if jobs <= 1 {
             return Self::ignoring_sizes(1);
         }
@@ -34,7 +34,7 @@ impl Slots {
     }
 
     /// Admits one large stream, or several small ones.
-    pub(crate) fn of_one_job(round_trip: Duration) -> Self {
+    pub fn of_one_job(round_trip: Duration) -> Self {
         Self::with(1, small_streams_per_job(round_trip))
     }
 
@@ -53,12 +53,12 @@ impl Slots {
     }
 
     /// Returns the most streams that can have a slot.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.count
     }
 
     /// Waits until a stream of this size may begin.
-    pub(crate) async fn take(&self, bytes: u64) -> Option<SemaphorePermit<'_>> {
+    pub async fn take(&self, bytes: u64) -> Option<SemaphorePermit<'_>> {
         let needed = if bytes < SMALL_STREAM_BYTES {
             1
         } else {

@@ -44,12 +44,12 @@ impl StreamBackup {
     }
 
     /// Like [`Self::open`], in a thread that may block.
-    pub(crate) fn open_now(path: &Path) -> Result<Self> {
+    pub fn open_now(path: &Path) -> Result<Self> {
         Self::read(path, |files| Ok(assess(files, Level::Content, None)?))
     }
 
     /// Like [`Self::open`], for a backup that is only compared. Its records have checksums, so the file is not hashed.
-    pub(crate) async fn open_unhashed(path: &Path) -> Result<Self> {
+    pub async fn open_unhashed(path: &Path) -> Result<Self> {
         let path = path.to_owned();
         let assess = |files: &BackupFiles| {
             let scan = files
@@ -117,7 +117,7 @@ impl StreamBackup {
     }
 
     /// Returns its consumers with all that it shows of their states.
-    pub(crate) fn complete_consumers(&self) -> Result<Vec<Consumer>> {
+    pub fn complete_consumers(&self) -> Result<Vec<Consumer>> {
         let (consumers, reports) = (self.consumers.clone(), &self.files.saved_consumers);
         let config = self.config()?;
         let resumption = Resumption::read(&self.archive, &self.scan, config, consumers, reports)?;
@@ -126,7 +126,7 @@ impl StreamBackup {
 
     /// Returns the consumers that have another creation time in an `earlier` backup. Only manifests show that: an archive has no
     /// such time, or that at which one replica has made its files.
-    pub(crate) fn find_recreated_consumers(&self, earlier: &Self) -> BTreeSet<String> {
+    pub fn find_recreated_consumers(&self, earlier: &Self) -> BTreeSet<String> {
         let (Some(now), Some(then)) = (&self.files.manifest, &earlier.files.manifest) else {
             return BTreeSet::new();
         };
@@ -139,7 +139,7 @@ impl StreamBackup {
     }
 
     /// Makes the scan describe these messages of the archive and its supplement, and the current consumers.
-    pub(crate) fn set_messages(&mut self, live: Sequences, last_sequence: u64) -> Result<()> {
+    pub fn set_messages(&mut self, live: Sequences, last_sequence: u64) -> Result<()> {
         let mut totals = MessageTotals::default();
         self.archive.messages(Some(&live), &mut |message| {
             totals.add(message);
@@ -167,7 +167,7 @@ impl StreamBackup {
 
     /// Returns the highest last sequence that a stream can have right after its restore: that of the archive or of
     /// its index.
-    pub(crate) fn last_sequence(&self) -> u64 {
+    pub fn last_sequence(&self) -> u64 {
         self.scan.last_sequence.max(self.scan.indexed_sequence)
     }
 
@@ -183,7 +183,7 @@ impl StreamBackup {
     }
 
     /// Returns the age of the first message in nanoseconds, or 0 if it is unknown.
-    pub(crate) fn age_ns(&self) -> u64 {
+    pub fn age_ns(&self) -> u64 {
         let first = self.scan.totals.and_then(|sums| sums.first_time_ns);
         let first = first.or_else(|| {
             let text = self.files.state()?.first_ts;
@@ -196,16 +196,16 @@ impl StreamBackup {
     }
 
     /// Returns a time after which it has no message. Backups of other tools can lack that.
-    pub(crate) fn end_time_ns(&self) -> Option<i64> {
+    pub fn end_time_ns(&self) -> Option<i64> {
         self.last_time_ns().max(self.taken_at_ns())
     }
 
     /// Returns when its stream had stored the last message.
-    pub(crate) fn last_time_ns(&self) -> Option<i64> {
+    pub fn last_time_ns(&self) -> Option<i64> {
         parse_time_ns(&self.files.state()?.last_ts)
     }
 
-    pub(crate) fn taken_at_ns(&self) -> Option<i64> {
+    pub fn taken_at_ns(&self) -> Option<i64> {
         parse_time_ns(&self.files.manifest.as_ref()?.taken_at)
     }
 

@@ -47,23 +47,23 @@ const TOO_MANY_STREAMS: u32 = 10027;
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the name of the placeholder for a stream.
-pub(crate) fn placeholder_of(stream: &str) -> String {
+pub fn placeholder_of(stream: &str) -> String {
     format!("{PLACEHOLDER_PREFIX}{stream}")
 }
 
 /// What the placeholder records, so that the repetition of a killed replacement finds the newer messages.
-pub(super) struct SavedStreams<'a> {
-    pub(super) directories: &'a [PathBuf],
+pub struct SavedStreams<'a> {
+    pub directories: &'a [PathBuf],
     pub(super) is_for_merge: bool,
 }
 
-pub(super) struct SubjectGuard<'a> {
+pub struct SubjectGuard<'a> {
     connection: &'a Connection,
     stream: &'a str,
     /// The configuration of the old stream, with its subjects.
-    pub(super) config: Map<String, Value>,
+    pub config: Map<String, Value>,
     /// When the old stream was created.
-    pub(super) created: Option<String>,
+    pub created: Option<String>,
     has_placeholder: bool,
     has_subjects: bool,
     has_withdrawn_sources: AtomicBool,
@@ -74,7 +74,7 @@ impl<'a> SubjectGuard<'a> {
     ///
     /// # Errors
     /// When clients could still publish. The stream then has its subjects.
-    pub(super) async fn begin(
+    pub async fn begin(
         connection: &'a Connection,
         stream: &'a str,
         saved: SavedStreams<'_>,
@@ -214,7 +214,7 @@ impl<'a> SubjectGuard<'a> {
     }
 
     /// Restores the subjects and the sources of the old stream.
-    pub(super) async fn undo(&self) -> Result<()> {
+    pub async fn undo(&self) -> Result<()> {
         if !self.has_subjects && !self.has_withdrawn_sources.load(Ordering::Relaxed) {
             return Ok(());
         }
@@ -242,7 +242,7 @@ impl<'a> SubjectGuard<'a> {
 }
 
 /// Stops some sources of a running stream until it is replaced. It keeps its subjects.
-pub(super) async fn detach_sources(
+pub async fn detach_sources(
     connection: &Connection,
     stream: &str,
     is_detached: impl Fn(&Value) -> bool,
@@ -288,12 +288,12 @@ fn has_withdrawn_sources(metadata: Option<&Value>) -> bool {
 }
 
 /// Whether a replacement has taken subjects or sources from a stream.
-pub(crate) fn is_withdrawn(config: &Value) -> bool {
+pub fn is_withdrawn(config: &Value) -> bool {
     withdrawn_subjects(config).is_some() || has_withdrawn_sources(config.get("metadata"))
 }
 
 /// Returns the directories that the configuration of a placeholder names.
-pub(super) fn saved_directories(placeholder: &Value) -> Vec<PathBuf> {
+pub fn saved_directories(placeholder: &Value) -> Vec<PathBuf> {
     let text = placeholder["metadata"][SAVED_KEY].as_str();
     text.and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default()
@@ -305,7 +305,7 @@ pub(super) fn is_for_merge(placeholder: &Value) -> bool {
 }
 
 /// Returns the subjects that were withdrawn from a stream, or that a restored stream gets later.
-pub(crate) fn withdrawn_subjects(config: &Value) -> Option<Value> {
+pub fn withdrawn_subjects(config: &Value) -> Option<Value> {
     let subjects = config["metadata"].get(KEY)?.as_str()?;
     serde_json::from_str(subjects).ok()
 }
@@ -318,7 +318,7 @@ pub(super) fn withdraw_subjects(config: &mut Map<String, Value>, stream: &str) {
 }
 
 /// Reverts [`withdraw_subjects`], and the withdrawal of sources that can follow it.
-pub(crate) fn restore_subjects(config: &mut Map<String, Value>) {
+pub fn restore_subjects(config: &mut Map<String, Value>) {
     let subjects = withdrawn_subjects(&Value::Object(config.clone()));
     if let Some(subjects) = subjects {
         config.insert(String::from("subjects"), subjects);

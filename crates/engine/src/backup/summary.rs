@@ -61,7 +61,7 @@ pub struct RestoreSummary {
     /// How long the restore took.
     pub elapsed: Duration,
     /// The sequences that a repaired mirror or source has given up, because it has their messages twice or copies them again.
-    pub(crate) withdrawn: Sequences,
+    pub withdrawn: Sequences,
 }
 
 impl RestoreSummary {

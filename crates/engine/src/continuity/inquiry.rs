@@ -20,7 +20,7 @@ use lifeboat_model::internal::parse_time_ns;
 
 /// Why a probe has no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Unread {
+pub enum Unread {
     /// The login lacks a permission, or the response could close a leaf connection.
     Denied,
     Silent,
@@ -36,8 +36,8 @@ impl From<RequestError> for Unread {
     }
 }
 
-pub(crate) struct Verdict {
-    pub(crate) relation: Relation,
+pub struct Verdict {
+    pub relation: Relation,
     /// Empty if the stream has another history.
     pub(crate) ledger: Ledger,
     pub(crate) shares_message: bool,
@@ -236,7 +236,7 @@ impl<'a> Inquiry<'a> {
 }
 
 /// Compares a running stream with one earlier sighting. Returns nothing if a read has failed.
-pub(crate) async fn ask_about_history(
+pub async fn ask_about_history(
     connection: &Connection,
     info: &StreamInfo,
     consumers: &ConsumerList,

@@ -19,25 +19,25 @@ pub(crate) type Run = [u64; 3];
 
 /// The subject of each value after a sequence, and of some earlier ones. The values of deleted keys do not count.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct LastValues {
-    pub(crate) after: u64,
+pub struct LastValues {
+    pub after: u64,
     /// In the order of their sequences.
     #[serde(with = "numbers_as_text")]
-    pub(crate) values: Vec<Run>,
+    pub values: Vec<Run>,
     /// The sequences of the values that describe an object, each with the digest of the subject of its chunks.
     #[serde(
         default,
         with = "numbers_as_text",
         skip_serializing_if = "Vec::is_empty"
     )]
-    pub(crate) objects: Vec<[u64; 2]>,
+    pub objects: Vec<[u64; 2]>,
     /// The chunks of these objects, and of the latest uploads.
     #[serde(
         default,
         with = "numbers_as_text",
         skip_serializing_if = "Vec::is_empty"
     )]
-    pub(crate) chunks: Vec<Run>,
+    pub chunks: Vec<Run>,
     /// The sequences of the latest markers, each with that of the value which it hides.
     #[serde(
         default,
@@ -118,7 +118,7 @@ impl LastValues {
     }
 
     /// Whether it has every value among these messages, and every marker that hides one.
-    pub(crate) fn covers(&self, sequences: &Sequences) -> bool {
+    pub fn covers(&self, sequences: &Sequences) -> bool {
         let mut known = sequences_of(self.values.iter().chain(&self.chunks));
         known.extend(self.deletions.iter().map(|[marker, _]| *marker));
         self.after == 0 || (sequences - known).rank(self.after) == 0
@@ -137,7 +137,7 @@ impl LastValues {
         self.covers(&removed)
     }
 
-    pub(crate) fn subjects(&self) -> BTreeSet<u64> {
+    pub fn subjects(&self) -> BTreeSet<u64> {
         self.values.iter().map(|[.., digest]| *digest).collect()
     }
 

@@ -14,7 +14,7 @@ use lifeboat_model::internal::{
     RemovalRules, RetentionPolicy, filter_subjects, parse_time_ns, starts_at_end,
 };
 
-pub(crate) fn own_time_ns() -> Option<i64> {
+pub fn own_time_ns() -> Option<i64> {
     OffsetDateTime::now_utc()
         .unix_timestamp_nanos()
         .try_into()
@@ -40,7 +40,7 @@ pub(crate) fn digest_of_limits(config: &Map<String, Value>) -> String {
     sha256(limits.to_string().as_bytes())[..12].to_owned()
 }
 
-pub(crate) fn first_time_ns(info: &StreamInfo) -> Option<i64> {
+pub fn first_time_ns(info: &StreamInfo) -> Option<i64> {
     info.state.first_ts?.unix_timestamp_nanos().try_into().ok()
 }
 

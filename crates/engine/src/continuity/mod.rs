@@ -6,10 +6,10 @@ pub(crate) mod last_values;
 mod live;
 mod unreplaced;
 
-pub(crate) use inquiry::{Inquiry, Unread, Verdict, ask_about_history};
-pub use live::{concealed, is_same_consumer};
+pub use inquiry::ask_about_history;
+pub(crate) use inquiry::{Inquiry, Unread, Verdict};
+pub use live::{concealed, first_time_ns, is_same_consumer, own_time_ns};
 pub(crate) use live::{
-    counts_of, digest_of_limits, first_time_ns, full_copies, own_time_ns, sight_consumer,
-    sight_stream, workers_of,
+    counts_of, digest_of_limits, full_copies, sight_consumer, sight_stream, workers_of,
 };
 pub(crate) use unreplaced::Unreplaced;

@@ -24,7 +24,7 @@ const LASTING_SILENCE: Duration = Duration::from_secs(180);
 
 /// When a copy has last heard from its upstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Contact {
+pub enum Contact {
     Recent,
     /// A while ago, or not since the election of its leader.
     Doubtful,
@@ -32,7 +32,7 @@ pub(crate) enum Contact {
 }
 
 impl Contact {
-    pub(crate) fn of(link: &UpstreamInfo) -> Self {
+    pub fn of(link: &UpstreamInfo) -> Self {
         match link.last_seen() {
             Some(silence) if silence > LASTING_SILENCE => Self::Lost(silence),
             Some(silence) if silence <= DOUBTFUL_SILENCE => Self::Recent,
@@ -43,7 +43,7 @@ impl Contact {
 
 /// Compares two looks at a copy, for the link with this name. `upstreams` are the streams that can be its upstream, at the
 /// earlier look.
-pub(crate) fn find_stall(
+pub fn find_stall(
     [earlier, now]: [&StreamInfo; 2],
     name: UpstreamName<'_>,
     upstreams: &[StreamState],

@@ -10,22 +10,22 @@ use lifeboat_model::internal::continuity::{CopyDoubt, Fit};
 
 /// What is known of a copy and its upstream.
 #[derive(Debug, Clone)]
-pub(crate) struct Link<'a> {
-    pub(crate) position: Position,
+pub struct Link<'a> {
+    pub position: Position,
     /// Whether other evidence than the position shows that the copy is not ahead.
     pub(crate) is_within_upstream: bool,
-    pub(crate) upstream: Upstream,
+    pub upstream: Upstream,
     /// The messages that the upstream has from its backup. A source that starts again copies those a second time.
-    pub(crate) restored: Option<&'a Sequences>,
-    pub(crate) restart: Restart,
-    pub(crate) comparison: Comparison,
-    pub(crate) flow: Flow,
+    pub restored: Option<&'a Sequences>,
+    pub restart: Restart,
+    pub comparison: Comparison,
+    pub flow: Flow,
 }
 
 /// The last sequence of its upstream that a copy has taken, or 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) enum Position {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub enum Position {
     At(u64),
     /// Later messages of the copy were removed, and can have been from this upstream.
     AtLeast(u64),
@@ -33,7 +33,7 @@ pub(crate) enum Position {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Upstream {
+pub enum Upstream {
     /// The last sequence that it reaches without new messages.
     EndsAt(u64),
     Absent,
@@ -43,7 +43,7 @@ pub(crate) enum Upstream {
 
 /// Whether a source begins anew when it connects again. Mirrors never do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Restart {
+pub enum Restart {
     No,
     /// It begins at its `opt_start_seq`, or else at the first message.
     From(Option<u64>),
@@ -52,7 +52,7 @@ pub(crate) enum Restart {
 
 /// What the messages of the two streams show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Comparison {
+pub enum Comparison {
     /// They were not compared, or they are equal.
     NoDifference,
     /// Only some were compared, and those are equal.
@@ -65,7 +65,7 @@ pub(crate) enum Comparison {
 
 /// Whether a copy takes the messages that wait for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Flow {
+pub enum Flow {
     /// It does, or nothing waits, or it was not watched.
     Free,
     Stopped(Stall),
@@ -75,7 +75,7 @@ pub(crate) enum Flow {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub enum Verdict {
     Follows,
     /// The copy is ahead of its upstream.
     Skips(Lead),
@@ -92,33 +92,33 @@ pub(crate) enum Verdict {
 
 /// A position beyond the end of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Lead {
-    pub(crate) position: u64,
-    pub(crate) end: u64,
+pub struct Lead {
+    pub position: u64,
+    pub end: u64,
 }
 
 /// The messages that a source copies a second time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Repeats {
+pub struct Repeats {
     /// An upper bound, because filters can leave some out.
-    pub(crate) messages: u64,
+    pub messages: u64,
     /// The `opt_start_seq` that prevents it.
-    pub(crate) next: u64,
+    pub next: u64,
     /// Otherwise the position is unknown, and `next` is an upper bound too.
-    pub(crate) is_exact: bool,
+    pub is_exact: bool,
 }
 
 /// How a copy differs from its upstream, at a sequence of the upstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) enum Fork {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub enum Fork {
     Differs(u64),
     Lacks(u64),
     Repeats(u64),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Stall {
+pub enum Stall {
     /// A source has taken none of this many waiting messages.
     Source { lag: u64 },
     /// A mirror has stayed at its sequence.
@@ -129,7 +129,7 @@ pub(crate) enum Stall {
 
 /// Why a copy that has stayed connected loses messages of a restored upstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Gap {
+pub enum Gap {
     /// The upstream is an interest stream without a consumer for the copy, as servers before 2.14 save none.
     NoConsumer,
     /// The source names a consumer of its own. That counts its deliveries anew, and the source discards as many as it had.
@@ -137,7 +137,7 @@ pub(crate) enum Gap {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Doubt {
+pub enum Doubt {
     AbsentUpstream,
     UnreadUpstream,
     /// The source can be beyond this last sequence of its upstream.
@@ -159,12 +159,12 @@ pub(crate) enum Doubt {
 
 impl Lead {
     /// Returns `None` unless the position is beyond the end.
-    pub(crate) fn of(position: u64, end: u64) -> Option<Self> {
+    pub fn of(position: u64, end: u64) -> Option<Self> {
         (position > end).then_some(Self { position, end })
     }
 
     /// Returns the number of new messages that are skipped.
-    pub(crate) fn messages(self) -> u64 {
+    pub fn messages(self) -> u64 {
         self.position - self.end
     }
 }
@@ -181,7 +181,7 @@ impl Comparison {
 }
 
 impl Verdict {
-    pub(crate) fn lead(&self) -> Option<Lead> {
+    pub fn lead(&self) -> Option<Lead> {
         match self {
             Self::Skips(lead) => Some(*lead),
             Self::Follows
@@ -196,7 +196,7 @@ impl Verdict {
 }
 
 impl Link<'_> {
-    pub(crate) fn new(position: Position, upstream: Upstream) -> Self {
+    pub fn new(position: Position, upstream: Upstream) -> Self {
         Self {
             position,
             is_within_upstream: false,
@@ -209,12 +209,12 @@ impl Link<'_> {
     }
 
     /// Describes a link of which only the two last sequences are known.
-    pub(crate) fn between(position: u64, end: u64) -> Self {
+    pub fn between(position: u64, end: u64) -> Self {
         Self::new(Position::At(position), Upstream::EndsAt(end))
     }
 
     /// Returns the worst that is known. Another history comes first, because the remedies of the other harms would hide it.
-    pub(crate) fn judge(&self) -> Verdict {
+    pub fn judge(&self) -> Verdict {
         match self.comparison {
             Comparison::Parted(fork) => return Verdict::Parted(fork),
             Comparison::Surplus(messages) => return Verdict::SetBack(messages),

@@ -19,22 +19,22 @@ mod surplus;
 mod surveyed;
 mod wording;
 
-pub(crate) use flow::{Contact, Reader, RestoredUpstream, find_stall};
-pub(crate) use forks::{Depth, ForkSearch, Readable};
+pub use flow::{Contact, find_stall};
+pub(crate) use flow::{Reader, RestoredUpstream};
+pub use forks::{Depth, ForkSearch, Readable};
 pub(crate) use handover::{Extent, Handover};
-pub(crate) use judge::{
-    Comparison, Doubt, Flow, Fork, Lead, Link, Position, Restart, Stall, Upstream, Verdict,
-};
-pub(crate) use position::{Copied, find_next_copied, find_position};
-pub(crate) use restart::{Creation, Recollection};
+pub(crate) use judge::Doubt;
+pub use judge::{Comparison, Flow, Fork, Lead, Link, Position, Restart, Stall, Upstream, Verdict};
+pub(crate) use position::find_next_copied;
+pub use position::{Copied, find_position};
+pub use restart::{Creation, Recollection};
 pub(crate) use running::{RunningCopy, StayingUpstream};
 pub(crate) use search_budget::{CHECK_TIMEOUT, SearchBudget};
-pub(crate) use surplus::{
-    UNCOUNTED, count_own_surplus, count_surplus, find_countable, is_set_back,
-    is_set_back_by_server, visible_surplus,
+pub(crate) use surplus::is_set_back;
+pub use surplus::{
+    UNCOUNTED, count_own_surplus, count_surplus, find_countable, is_set_back_by_server,
+    visible_surplus,
 };
-pub(crate) use surveyed::SurveyedLinks;
-pub(crate) use wording::{
-    RECREATE_MIRROR, describe_copy_doubt, describe_lagging_consumer, describe_reset,
-    describe_surplus, recreation_warning, restart_source,
-};
+pub use surveyed::SurveyedLinks;
+pub(crate) use wording::{RECREATE_MIRROR, describe_copy_doubt, describe_lagging_consumer};
+pub use wording::{describe_reset, describe_surplus, recreation_warning, restart_source};

@@ -20,7 +20,7 @@ const MAX_FOLLOWING: u64 = 1000;
 
 /// How far a stream has copied a source.
 #[derive(Debug)]
-pub(crate) enum Copied {
+pub enum Copied {
     Nothing,
     UpTo(SourcePosition, LastCopied),
     /// Later messages were removed, and can have been from the source.
@@ -30,7 +30,7 @@ pub(crate) enum Copied {
 }
 
 impl Copied {
-    pub(crate) fn position(&self) -> Position {
+    pub fn position(&self) -> Position {
         match self {
             Self::Nothing => Position::At(0),
             Self::UpTo(found, _) => Position::At(found.sequence),
@@ -40,7 +40,7 @@ impl Copied {
     }
 
     /// Returns which creation of the upstream its last message is from.
-    pub(crate) fn identity(&self) -> Option<String> {
+    pub fn identity(&self) -> Option<String> {
         match self {
             Self::UpTo(found, _) | Self::AtLeast(found) => found.identity.clone(),
             Self::Nothing | Self::Unknown => None,
@@ -48,7 +48,7 @@ impl Copied {
     }
 
     /// Returns the message at its position. A source that has got other filters has begun again, and has none.
-    pub(crate) fn last_message(&self) -> Option<&LastCopied> {
+    pub fn last_message(&self) -> Option<&LastCopied> {
         match self {
             Self::UpTo(found, last) => (found.sequence == last.sequence).then_some(last),
             Self::Nothing | Self::AtLeast(_) | Self::Unknown => None,
@@ -89,7 +89,7 @@ pub(crate) async fn find_next_copied(
 }
 
 /// Searches `copy` for its newest message from `source`, a stream with these subjects.
-pub(crate) async fn find_position(
+pub async fn find_position(
     connection: &Connection,
     copy: &StreamInfo,
     source: &Value,

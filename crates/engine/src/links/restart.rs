@@ -7,16 +7,16 @@ use super::judge::Restart;
 
 /// What a source remembers of its upstream.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Recollection {
+pub struct Recollection {
     /// The hash of the creation time.
-    pub(crate) identity: Option<String>,
+    pub identity: Option<String>,
     /// The time since the source last heard from a stream of that name.
-    pub(crate) silence: Option<Duration>,
+    pub silence: Option<Duration>,
 }
 
 /// The creation of an upstream.
 #[derive(Debug, Clone)]
-pub(crate) enum Creation {
+pub enum Creation {
     /// The servers will choose a new time.
     Planned,
     Past {
@@ -28,7 +28,7 @@ pub(crate) enum Creation {
 
 impl Recollection {
     /// `start` is the `opt_start_seq` of the source.
-    pub(crate) fn restart(&self, creation: &Creation, start: Option<u64>) -> Restart {
+    pub fn restart(&self, creation: &Creation, start: Option<u64>) -> Restart {
         match self.is_of_earlier_stream(creation) {
             true => Restart::From(start),
             false => Restart::No,

@@ -13,14 +13,14 @@ use lifeboat_client::internal::{Connection, RequestError, StreamInfo};
 const KEEPS_SEQUENCES_SINCE: Version = Version::new(2, 14, 0);
 
 /// The check, to be followed by the names of the mirrors that it has left out.
-pub(crate) const UNCOUNTED: &str = "whether these mirrors were set back by their upstreams; up to nats-server 2.12, that needs a login, and at most a million gaps";
+pub const UNCOUNTED: &str = "whether these mirrors were set back by their upstreams; up to nats-server 2.12, that needs a login, and at most a million gaps";
 
 fn can_be_set_back(info: &StreamInfo, version: Option<&Version>) -> bool {
     info.mirror.is_some() && version < Some(&KEEPS_SEQUENCES_SINCE) && info.followers().is_empty()
 }
 
 /// Returns how many more messages a mirror counts than it has sequences.
-pub(crate) fn visible_surplus(info: &StreamInfo) -> u64 {
+pub fn visible_surplus(info: &StreamInfo) -> u64 {
     (info.state.reached_sequence() - info.state.last_seq) * u64::from(info.mirror.is_some())
 }
 
@@ -30,13 +30,13 @@ fn can_hide_surplus(info: &StreamInfo) -> bool {
 }
 
 /// Whether the server of a stream sets it back with its upstream.
-pub(crate) fn is_set_back_by_server(survey: &Survey, stream: &SeenStream) -> bool {
+pub fn is_set_back_by_server(survey: &Survey, stream: &SeenStream) -> bool {
     let mut servers = (stream.replicas.keys()).filter_map(|node| survey.roll_call.server(node));
     servers.any(|server| can_be_set_back(&stream.info, server.version().as_ref()))
 }
 
 /// Returns the mirrors of a system that [can hide a surplus](can_hide_surplus).
-pub(crate) fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKey, &StreamInfo)> {
+pub fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKey, &StreamInfo)> {
     let countable = (survey.streams.iter())
         .filter(|(_, one)| can_hide_surplus(&one.info) && is_set_back_by_server(survey, one));
     countable.map(|(key, one)| (key, &one.info))
@@ -44,7 +44,7 @@ pub(crate) fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKe
 
 /// Returns how many more messages a mirror counts than it has, if that can be found out. `upstream` is a login for the
 /// account of its upstream.
-pub(crate) async fn count_surplus(
+pub async fn count_surplus(
     login: &Connection,
     mirror: &StreamInfo,
     upstream: Option<&Connection>,
@@ -94,7 +94,7 @@ pub(super) async fn find_surplus(
 }
 
 /// Like [`find_surplus`], with only the login of the stream's own account.
-pub(crate) async fn count_own_surplus(
+pub async fn count_own_surplus(
     login: &Connection,
     info: &StreamInfo,
 ) -> Result<Option<u64>, RequestError> {

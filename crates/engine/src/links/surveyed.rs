@@ -7,14 +7,14 @@ use crate::survey::{Imports, Observation, SeenStream, Survey};
 use lifeboat_client::internal::{ConsumerInfo, StreamInfo, StreamState};
 
 #[derive(Clone, Copy)]
-pub(crate) struct SurveyedLinks<'a> {
+pub struct SurveyedLinks<'a> {
     first: &'a Survey,
     last: &'a Survey,
     imports: &'a Imports,
 }
 
 impl<'a> SurveyedLinks<'a> {
-    pub(crate) fn of(observation: &'a Observation) -> Self {
+    pub fn of(observation: &'a Observation) -> Self {
         Self {
             first: &observation.first,
             last: &observation.last,
@@ -23,16 +23,13 @@ impl<'a> SurveyedLinks<'a> {
     }
 
     /// Returns the names of the streams that a stream mirrors or sources.
-    pub(crate) fn names(
-        self,
-        copy: &StreamKey,
-    ) -> impl Iterator<Item = UpstreamName<'a>> + use<'a> {
+    pub fn names(self, copy: &StreamKey) -> impl Iterator<Item = UpstreamName<'a>> + use<'a> {
         let config = self.last.streams.get(copy).and_then(SeenStream::config);
         config.into_iter().flat_map(UpstreamName::all_of)
     }
 
     /// Returns those that are in the system, each after its name in the copy.
-    pub(crate) fn upstreams(
+    pub fn upstreams(
         self,
         copy: &'a StreamKey,
     ) -> impl Iterator<Item = (UpstreamName<'a>, StreamKey)> {
@@ -41,23 +38,19 @@ impl<'a> SurveyedLinks<'a> {
     }
 
     /// Returns the stream of the system that a stream mirrors.
-    pub(crate) fn mirrored(self, copy: &StreamKey) -> Option<StreamKey> {
+    pub fn mirrored(self, copy: &StreamKey) -> Option<StreamKey> {
         let link = self.last.streams.get(copy)?.info.settings().mirror()?;
         self.imports.resolve(&copy.account, UpstreamName::of(link)?)
     }
 
     /// Returns the state of an upstream, if it is in the system and a server has it.
-    pub(crate) fn upstream(
-        self,
-        copy: &StreamKey,
-        name: UpstreamName<'_>,
-    ) -> Option<&'a StreamInfo> {
+    pub fn upstream(self, copy: &StreamKey, name: UpstreamName<'_>) -> Option<&'a StreamInfo> {
         let key = self.imports.resolve(&copy.account, name)?;
         Some(&self.last.streams.get(&key)?.info)
     }
 
     /// Describes a link. Surveys do not show the position of a source.
-    pub(crate) fn link(self, copy: &StreamKey, name: UpstreamName<'_>) -> Link<'static> {
+    pub fn link(self, copy: &StreamKey, name: UpstreamName<'_>) -> Link<'static> {
         let seen = self.last.streams.get(copy).map(|seen| &seen.info);
         let position = match seen.filter(|info| info.mirror.is_some()) {
             Some(mirror) => Position::At(mirror.state.reached_sequence()),
@@ -74,7 +67,7 @@ impl<'a> SurveyedLinks<'a> {
     }
 
     /// Whether messages have waited for a copy at both surveys, so that a later survey has to show whether that lasts.
-    pub(crate) fn has_stopped(self, copy: &StreamKey) -> bool {
+    pub fn has_stopped(self, copy: &StreamKey) -> bool {
         self.names(copy)
             .any(|name| self.flow(copy, name) != Flow::Free)
     }
@@ -110,7 +103,7 @@ impl<'a> SurveyedLinks<'a> {
     }
 
     /// Returns a consumer of a queue that has waited at both surveys for the copy that it serves.
-    pub(crate) fn waiting_consumer(self, queue: &StreamKey) -> Option<&'a ConsumerInfo> {
+    pub fn waiting_consumer(self, queue: &StreamKey) -> Option<&'a ConsumerInfo> {
         let earlier = &self.first.streams.get(queue)?.consumers;
         let mut consumers = self.last.streams.get(queue)?.consumers.values().flatten();
         consumers.find(|now| {
@@ -120,7 +113,7 @@ impl<'a> SurveyedLinks<'a> {
     }
 
     /// Names an upstream that a copy does not hear from, unless it was deleted: the copy is then an archive.
-    pub(crate) fn find_silent(self, copy: &StreamKey) -> Option<String> {
+    pub fn find_silent(self, copy: &StreamKey) -> Option<String> {
         let info = Some(&self.last.streams.get(copy)?.info).filter(|info| info.is_from_leader())?;
         let silent = info
             .upstreams()

@@ -8,7 +8,7 @@ use lifeboat_model::internal::{RetentionPolicy, count};
 pub(crate) const RECREATE_MIRROR: &str = "delete the mirror and create it again";
 
 impl Lead {
-    pub(crate) fn describe(self) -> String {
+    pub fn describe(self) -> String {
         format!(
             "it will not receive the next {}",
             count(self.messages(), "message")
@@ -18,7 +18,7 @@ impl Lead {
 
 impl Repeats {
     /// Describes the harm to the copy with this label, from the view of its upstream.
-    pub(crate) fn describe(self, copy: &str) -> String {
+    pub fn describe(self, copy: &str) -> String {
         let start = match self.is_exact {
             true => self.next.to_string(),
             false => format!("the first sequence that it lacks, at most {},", self.next),
@@ -34,7 +34,7 @@ impl Repeats {
 
 impl Gap {
     /// Describes the harm to the copy with this label, from the view of its upstream.
-    pub(crate) fn describe(self, copy: &str) -> String {
+    pub fn describe(self, copy: &str) -> String {
         match self {
             Self::NoConsumer => format!(
                 "it is an interest stream, and keeps no messages for stream {copy} until that connects again, which can take two \
@@ -51,7 +51,7 @@ impl Gap {
 
 impl Fork {
     /// Describes the copy.
-    pub(crate) fn describe(self, upstream: &str) -> String {
+    pub fn describe(self, upstream: &str) -> String {
         match self {
             Self::Differs(sequence) => format!(
                 "its copy of message {sequence} is not that of {upstream}, which was restored or created again, so it has skipped messages"
@@ -67,7 +67,7 @@ impl Fork {
 }
 
 /// Returns the remedy for a source that is ahead. Servers keep one position for each filter of a source.
-pub(crate) fn restart_source(upstream_last: u64) -> String {
+pub fn restart_source(upstream_last: u64) -> String {
     format!(
         "give that source another filter_subject (or other subject_transforms, if it has those) and opt_start_seq {}; for a queue as upstream, remove the source in one update and add it in the next. If the upstream has got messages since it went back, start at the first of those. Or back up the stream, delete it and create it again",
         upstream_last.saturating_add(1)
@@ -75,7 +75,7 @@ pub(crate) fn restart_source(upstream_last: u64) -> String {
 }
 
 /// Returns what has to follow the advice to create a copy again, for its retention policy and that of its upstream.
-pub(crate) fn recreation_warning(own: RetentionPolicy, upstream: RetentionPolicy) -> String {
+pub fn recreation_warning(own: RetentionPolicy, upstream: RetentionPolicy) -> String {
     let of_copy = match own {
         RetentionPolicy::Limits => "",
         RetentionPolicy::Interest | RetentionPolicy::WorkQueue => {
@@ -93,7 +93,7 @@ pub(crate) fn recreation_warning(own: RetentionPolicy, upstream: RetentionPolicy
     [of_copy, of_upstream].concat()
 }
 
-pub(crate) fn describe_surplus(surplus: u64) -> String {
+pub fn describe_surplus(surplus: u64) -> String {
     format!(
         "it counts {} more than it has, so its upstream has gone back, and it can lack later ones; keep a copy of its disk, delete it, and restore or create it again after its upstream",
         count(surplus, "message")
@@ -113,7 +113,7 @@ pub(crate) fn describe_copy_doubt(doubt: CopyDoubt) -> &'static str {
 }
 
 /// Says how to move a consumer to the position of its copy.
-pub(crate) fn describe_reset(queue: &str, consumer: &str, next: &str) -> String {
+pub fn describe_reset(queue: &str, consumer: &str, next: &str) -> String {
     format!("send {{\"seq\": {next}}} to $JS.API.CONSUMER.RESET.{queue}.{consumer}")
 }
 

@@ -16,15 +16,15 @@ const PARALLEL_LOGINS: usize = 16;
 /// The wait for a better server, after one has reported absent members.
 const CHOICE_WITHIN: Duration = Duration::from_millis(500);
 /// The account of clients on a server without accounts.
-pub(crate) const GLOBAL_ACCOUNT: &str = "$G";
+pub const GLOBAL_ACCOUNT: &str = "$G";
 
 /// A connection to the system account of a JetStream domain.
 #[derive(Debug, Clone)]
 pub struct SystemConnection {
-    pub(crate) connection: Connection,
-    pub(crate) roll_call: RollCall,
+    pub connection: Connection,
+    pub roll_call: RollCall,
     /// The servers that have responded through any address. In a partition, those of the other side are among them.
-    pub(crate) alive: BTreeSet<String>,
+    pub alive: BTreeSet<String>,
 }
 
 impl SystemConnection {

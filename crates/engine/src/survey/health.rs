@@ -19,20 +19,20 @@ const SLOW: &str = "; with an operator, a server takes two seconds for each JWT 
 
 /// The results of the servers' health checks. Without a meta leader, they name no accounts or streams.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Health {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Health {
     /// The accounts that have streams, and neither a JWT nor a configuration.
-    pub(crate) unknown_accounts: BTreeSet<String>,
+    pub unknown_accounts: BTreeSet<String>,
     /// The error of each replica that has one, by server.
-    pub(crate) streams: BTreeMap<StreamKey, BTreeMap<String, String>>,
+    pub streams: BTreeMap<StreamKey, BTreeMap<String, String>>,
     /// The servers that have not responded, with the reason.
-    pub(crate) unanswered: Vec<String>,
+    pub unanswered: Vec<String>,
     /// The servers that have not checked their streams, because they are not up to date with the meta group.
-    pub(crate) stragglers: Vec<String>,
+    pub stragglers: Vec<String>,
 }
 
 impl Health {
-    pub(crate) async fn check(system: &Connection, call: &RollCall, within: Duration) -> Self {
+    pub async fn check(system: &Connection, call: &RollCall, within: Duration) -> Self {
         let (mut health, body) = (Self::default(), json!({ "details": true }));
         let requests = Vec::from_iter(
             call.servers
@@ -73,17 +73,17 @@ impl Health {
         health
     }
 
-    pub(crate) fn is_write_error(error: &str) -> bool {
+    pub fn is_write_error(error: &str) -> bool {
         error.contains("write error: ")
     }
 
     /// Whether an error lasts until its server restarts. On 2.10, a restored stream has this one.
-    pub(crate) fn needs_restart(error: &str) -> bool {
+    pub fn needs_restart(error: &str) -> bool {
         error.ends_with("monitor goroutine not running")
     }
 
     /// Whether all servers have checked their accounts and streams.
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.unanswered.is_empty() && self.stragglers.is_empty()
     }
 
@@ -96,11 +96,11 @@ impl Health {
     }
 
     /// Whether an account has streams, and a JWT or a configuration without JetStream. The survey has to follow the check.
-    pub(crate) fn lacks_jetstream(&self, id: &str, survey: &Survey) -> bool {
+    pub fn lacks_jetstream(&self, id: &str, survey: &Survey) -> bool {
         !survey.accounts.contains_key(id) && self.streams_of(id).next().is_some()
     }
 
-    pub(crate) fn streams_of<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a String> {
+    pub fn streams_of<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a String> {
         self.streams
             .keys()
             .filter(move |key| key.account == id)
@@ -108,14 +108,14 @@ impl Health {
     }
 
     /// Returns the ids of the accounts that have an error.
-    pub(crate) fn accounts(&self) -> impl Iterator<Item = &String> {
+    pub fn accounts(&self) -> impl Iterator<Item = &String> {
         self.unknown_accounts
             .iter()
             .chain(self.streams.keys().map(|key| &key.account))
     }
 
     /// Returns the servers whose replica of a stream is in no Raft group.
-    pub(crate) fn detached(&self, stream: &StreamKey, survey: &Survey) -> Vec<String> {
+    pub fn detached(&self, stream: &StreamKey, survey: &Survey) -> Vec<String> {
         // A replica that is just starting has the same error, but does not act as a leader.
         let leads = |node: &String| {
             survey

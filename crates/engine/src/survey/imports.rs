@@ -17,17 +17,17 @@ const PARALLEL_ACCOUNTS: usize = 8;
 
 /// The external upstreams of the accounts that have any. Those outside of the system are left out.
 #[derive(Debug, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Imports {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Imports {
     accounts: BTreeMap<String, AccountImports>,
     /// The accounts whose imports could not be read, by id.
-    #[cfg_attr(test, serde(skip))]
+    #[cfg_attr(feature = "recordings", serde(skip))]
     pub(crate) failures: BTreeMap<String, RequestError>,
 }
 
 /// What one account imports.
 #[derive(Debug)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct AccountImports {
     account: String,
     pub(crate) streams: Vec<ImportedStream>,
@@ -65,7 +65,7 @@ impl AccountImports {
 }
 
 impl Imports {
-    pub(crate) async fn read(system: &Connection, survey: &Survey, within: Duration) -> Self {
+    pub async fn read(system: &Connection, survey: &Survey, within: Duration) -> Self {
         let mut requests = Vec::new();
         for id in survey.accounts.keys() {
             let upstreams = survey
@@ -91,7 +91,7 @@ impl Imports {
     }
 
     /// Returns the upstream of a stream of this account, if it is in the system.
-    pub(crate) fn resolve(&self, account: &str, upstream: UpstreamName<'_>) -> Option<StreamKey> {
+    pub fn resolve(&self, account: &str, upstream: UpstreamName<'_>) -> Option<StreamKey> {
         let exporter = match upstream.api {
             None => account,
             Some(_) => self.accounts.get(account)?.exporter_of(upstream)?,
@@ -100,13 +100,13 @@ impl Imports {
     }
 
     /// Returns the external upstreams of an account, as far as they are known.
-    pub(crate) fn streams_of(&self, account: &str) -> Vec<ImportedStream> {
+    pub fn streams_of(&self, account: &str) -> Vec<ImportedStream> {
         let own = self.accounts.get(account);
         own.map(|own| own.streams.clone()).unwrap_or_default()
     }
 
     /// See [`AccountImports::find_lacking`].
-    pub(crate) fn find_lacking(&self, survey: &Survey, key: &StreamKey) -> Option<String> {
+    pub fn find_lacking(&self, survey: &Survey, key: &StreamKey) -> Option<String> {
         let imports = self.accounts.get(&key.account)?;
         imports.find_lacking(survey.streams.get(key)?.config()?)
     }

@@ -15,25 +15,25 @@ use super::watch::{LASTING, Pace, Watched, watch};
 use lifeboat_client::internal::Result;
 
 #[derive(Debug, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Observation {
-    pub(crate) first: Survey,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Observation {
+    pub first: Survey,
     /// The surveys after the first and before the last.
-    pub(crate) between: Vec<Survey>,
+    pub between: Vec<Survey>,
     /// The same as the first, if there was no time for another.
-    pub(crate) last: Survey,
+    pub last: Survey,
     /// Whether the first and the last survey are far enough apart to show what lasts.
-    pub(crate) is_lasting: bool,
-    pub(crate) health: Health,
-    pub(crate) imports: Imports,
+    pub is_lasting: bool,
+    pub health: Health,
+    pub imports: Imports,
     /// Whether the imports of all accounts were read.
-    pub(crate) has_all_imports: bool,
+    pub has_all_imports: bool,
 }
 
 /// Makes an observation. The caller checks the health, because each command does that at another moment.
-pub(crate) struct Observer<'a> {
+pub struct Observer<'a> {
     system: &'a SystemConnection,
-    pub(crate) observation: Observation,
+    pub observation: Observation,
     /// The end of the first survey.
     began: Instant,
     /// When the later surveys have to end.
@@ -43,7 +43,7 @@ pub(crate) struct Observer<'a> {
 }
 
 impl Observation {
-    pub(crate) fn surveys(&self) -> impl DoubleEndedIterator<Item = &Survey> {
+    pub fn surveys(&self) -> impl DoubleEndedIterator<Item = &Survey> {
         [&self.first]
             .into_iter()
             .chain(&self.between)
@@ -53,7 +53,7 @@ impl Observation {
 
 impl<'a> Observer<'a> {
     /// Takes the first survey `within` a time. The later ones end at the deadline, or when the system `is_settled`.
-    pub(crate) async fn begin(
+    pub async fn begin(
         system: &'a SystemConnection,
         within: Duration,
         deadline: Instant,
@@ -75,13 +75,13 @@ impl<'a> Observer<'a> {
     }
 
     /// After an error, the observation ends with the survey before it.
-    pub(crate) async fn watch(&mut self, pace: Pace) -> Result<()> {
+    pub async fn watch(&mut self, pace: Pace) -> Result<()> {
         watch(self, pace).await
     }
 
     /// Confirms the errors of the health check, and reads the imports. Each request gets `within`, and all imports together
     /// get `imports_within`.
-    pub(crate) async fn conclude(self, within: Duration, imports_within: Duration) -> Observation {
+    pub async fn conclude(self, within: Duration, imports_within: Duration) -> Observation {
         let (connection, mut observation) = (&self.system.connection, self.observation);
         let Observation {
             first,

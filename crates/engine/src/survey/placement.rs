@@ -17,16 +17,16 @@ const NO_STREAMS: &str = "!jetstream";
 
 /// What a stream requires of its servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Placement {
-    pub(crate) cluster: Option<String>,
-    pub(crate) tags: Vec<String>,
-    pub(crate) replicas: usize,
+pub struct Placement {
+    pub cluster: Option<String>,
+    pub tags: Vec<String>,
+    pub replicas: usize,
     is_in_memory: bool,
     bytes: u64,
 }
 
 impl Placement {
-    pub(crate) fn new(config: &Value, bytes: u64) -> Self {
+    pub fn new(config: &Value, bytes: u64) -> Self {
         let settings = StreamConfig::of(config);
         let placement = &config["placement"];
         Self {
@@ -42,7 +42,7 @@ impl Placement {
     }
 
     /// The replicas of a stream stay in its cluster.
-    pub(crate) fn of(stream: &SeenStream) -> Self {
+    pub fn of(stream: &SeenStream) -> Self {
         let info = &stream.info;
         Self {
             cluster: info.cluster.as_ref().and_then(|group| group.name.clone()),
@@ -51,7 +51,7 @@ impl Placement {
     }
 
     /// Returns servers that can all get a replica beside the `peers` that respond, of which one can be `lost`.
-    pub(crate) fn spares<'a>(
+    pub fn spares<'a>(
         &self,
         call: &'a RollCall,
         peers: &BTreeSet<String>,
@@ -72,7 +72,7 @@ impl Placement {
     }
 
     /// Whether a new server for this placement also meets another.
-    pub(crate) fn implies(&self, other: &Self) -> bool {
+    pub fn implies(&self, other: &Self) -> bool {
         let has_cluster =
             self.cluster.is_none() || other.cluster.is_none() || self.cluster == other.cluster;
         has_cluster && other.tags.iter().all(|tag| self.tags.contains(tag))

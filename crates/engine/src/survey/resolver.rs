@@ -18,10 +18,10 @@ const UPDATE: &str = "$SYS.REQ.CLAIMS.UPDATE";
 const PARALLEL_LOOKUPS: usize = 16;
 
 /// What can't be checked unless a resolver [can store](Resolver::can_store) JWTs.
-pub(crate) const UNLISTED_JWTS: &str = "whether JWTs have expired, are lost, or are older than those of a backup, because no resolver has the type `full`";
+pub const UNLISTED_JWTS: &str = "whether JWTs have expired, are lost, or are older than those of a backup, because no resolver has the type `full`";
 
 /// The resolvers of a system with an operator.
-pub(crate) struct Resolver<'a> {
+pub struct Resolver<'a> {
     system: &'a SystemConnection,
     within: Duration,
     /// The keys that may sign accounts.
@@ -31,7 +31,7 @@ pub(crate) struct Resolver<'a> {
     /// The number of those with the type `full`. Only they keep every JWT, and respond to lookups.
     stores: usize,
     /// The accounts that any store has.
-    pub(crate) accounts: BTreeSet<String>,
+    pub accounts: BTreeSet<String>,
 }
 
 fn as_json(payload: &[u8]) -> Option<Value> {
@@ -44,10 +44,7 @@ fn lookup_subject(id: &str) -> String {
 
 impl<'a> Resolver<'a> {
     /// Returns nothing if the accounts are in the configuration files of the servers.
-    pub(crate) async fn open(
-        system: &'a SystemConnection,
-        within: Duration,
-    ) -> Result<Option<Self>> {
+    pub async fn open(system: &'a SystemConnection, within: Duration) -> Result<Option<Self>> {
         let (connection, call) = (&system.connection, &system.roll_call);
         let settings = connection
             .ask_server(&connection.ids().0, "VARZ", &json!({}), within)
@@ -113,10 +110,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Returns those of the `expected` accounts that are not listed because their JWT has expired.
-    pub(crate) async fn find_expired(
-        &self,
-        expected: &BTreeSet<String>,
-    ) -> Result<BTreeSet<String>> {
+    pub async fn find_expired(&self, expected: &BTreeSet<String>) -> Result<BTreeSet<String>> {
         let unlisted = expected.difference(&self.accounts);
         self.select(unlisted.filter(|id| is_valid_name(id)), &|jwt| {
             jwt.is_expired
@@ -125,10 +119,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Returns the accounts whose newest JWT on the servers was issued before their time in `saved`.
-    pub(crate) async fn find_outdated(
-        &self,
-        saved: &BTreeMap<String, u64>,
-    ) -> Result<BTreeSet<String>> {
+    pub async fn find_outdated(&self, saved: &BTreeMap<String, u64>) -> Result<BTreeSet<String>> {
         let known = saved.keys().filter(|id| self.accounts.contains(*id));
         self.select(known, &|jwt| Some(&jwt.issued_at) < saved.get(&jwt.account))
             .await
@@ -147,7 +138,7 @@ impl<'a> Resolver<'a> {
             .boxed()
     }
 
-    pub(crate) fn can_store(&self) -> bool {
+    pub fn can_store(&self) -> bool {
         self.stores > 0
     }
 
@@ -157,7 +148,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Returns the newest JWT of an account that any server has.
-    pub(crate) async fn newest(&self, id: &str) -> Result<Option<Jwt>> {
+    pub async fn newest(&self, id: &str) -> Result<Option<Jwt>> {
         if !self.can_store() {
             let detail = account_detail(
                 &self.system.connection,
@@ -178,7 +169,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Stores a JWT on all servers. They replace any other, also a newer one.
-    pub(crate) async fn push(&self, jwt: &Jwt) -> Result<()> {
+    pub async fn push(&self, jwt: &Jwt) -> Result<()> {
         let responses = self
             .ask_all(UPDATE, &jwt.text, self.listeners, as_json)
             .await?;

@@ -34,7 +34,7 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    pub(crate) fn new(members: usize, responding: usize) -> Self {
+    pub fn new(members: usize, responding: usize) -> Self {
         let needed = members / 2 + 1;
         Self {
             members,
@@ -56,13 +56,13 @@ impl Quorum {
 
 /// A member of the meta group.
 #[derive(Debug, Clone)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Member {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Member {
     /// The name, or the id if no server has seen it since its own start.
-    pub(crate) name: String,
-    pub(crate) id: String,
+    pub name: String,
+    pub id: String,
     /// Whether the meta leader has just heard from it.
-    pub(crate) is_heard: bool,
+    pub is_heard: bool,
 }
 
 /// Returns the name of a peer, or its id if the server does not know the name.
@@ -74,30 +74,30 @@ pub(super) fn peer_name(reported: &str) -> String {
 }
 
 /// Compares names or ids of nodes. An id is the hash of the name.
-pub(crate) fn is_same_node(one: &str, other: &str) -> bool {
+pub fn is_same_node(one: &str, other: &str) -> bool {
     one == other || short_hash(one) == other || one == short_hash(other)
 }
 
 /// The servers of a system at one moment.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct RollCall {
-    pub(crate) domain: String,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct RollCall {
+    pub domain: String,
     /// The servers that respond and run JetStream, by name.
-    pub(crate) servers: BTreeMap<String, Server>,
+    pub servers: BTreeMap<String, Server>,
     /// The servers that respond without JetStream.
-    pub(crate) without_jetstream: BTreeSet<String>,
+    pub without_jetstream: BTreeSet<String>,
     /// The other domains that share the system account.
     pub(crate) other_domains: BTreeSet<String>,
-    pub(crate) meta_leader: Option<String>,
+    pub meta_leader: Option<String>,
     /// A standalone server has none.
-    pub(crate) members: Vec<Member>,
+    pub members: Vec<Member>,
     meta_size: usize,
 }
 
 impl RollCall {
     /// Asks all servers. It does not wait again for those that were silent in an `earlier` call.
-    pub(crate) async fn take(
+    pub async fn take(
         system: &Connection,
         earlier: Option<&Self>,
         within: Duration,
@@ -216,11 +216,11 @@ impl RollCall {
         }
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         !self.servers.is_empty() && self.absent_names().is_empty()
     }
 
-    pub(crate) fn server(&self, node: &str) -> Option<&Server> {
+    pub fn server(&self, node: &str) -> Option<&Server> {
         (self.servers.get(node)).or_else(|| {
             self.servers
                 .values()
@@ -228,13 +228,13 @@ impl RollCall {
         })
     }
 
-    pub(crate) fn is_member(&self, node: &str) -> bool {
+    pub fn is_member(&self, node: &str) -> bool {
         self.members.iter().any(|one| one.name == node)
             || self.members.iter().any(|one| is_same_node(&one.id, node))
     }
 
     /// Returns the members that do not respond, or have turned JetStream off.
-    pub(crate) fn absent(&self) -> impl Iterator<Item = &Member> {
+    pub fn absent(&self) -> impl Iterator<Item = &Member> {
         self.members
             .iter()
             .filter(|one| self.server(&one.name).is_none())
@@ -246,7 +246,7 @@ impl RollCall {
     }
 
     /// Gives these names to members that no server can name, as when only empty servers respond.
-    pub(crate) fn name_members(&mut self, names: &[String]) {
+    pub fn name_members(&mut self, names: &[String]) {
         for name in names {
             if self.unnamed() > 0 && !self.is_member(name) {
                 add_member(&mut self.members, &short_hash(name), name, false);
@@ -254,7 +254,7 @@ impl RollCall {
         }
     }
 
-    pub(crate) fn absent_names(&self) -> Vec<String> {
+    pub fn absent_names(&self) -> Vec<String> {
         let unnamed = (self.unnamed() > 0).then(|| count(self.unnamed() as u64, "unknown server"));
         self.absent()
             .map(|one| one.name.clone())
@@ -262,26 +262,26 @@ impl RollCall {
             .collect()
     }
 
-    pub(crate) fn meta_quorum(&self) -> Option<Quorum> {
+    pub fn meta_quorum(&self) -> Option<Quorum> {
         let members = self.members.len();
         (members > 0)
             .then(|| Quorum::new(members + self.unnamed(), members - self.absent().count()))
     }
 
     /// Whether streams can be listed and created. A leader that has lost its quorum claims to lead for 20 more seconds.
-    pub(crate) fn is_led(&self) -> bool {
+    pub fn is_led(&self) -> bool {
         self.meta_quorum()
             .is_none_or(|group| group.survives.is_some() && self.meta_leader.is_some())
     }
 
     /// Returns the names of the accounts that have JetStream and are loaded, by id.
-    pub(crate) fn accounts(&self) -> BTreeMap<String, String> {
+    pub fn accounts(&self) -> BTreeMap<String, String> {
         let servers = self.servers.values();
         servers.flat_map(|one| one.accounts.clone()).collect()
     }
 
     /// Each server reports the usage of the whole system, a little late.
-    pub(crate) fn rooms_of_account<'a>(&'a self, id: &'a str) -> impl Iterator<Item = Room> {
+    pub fn rooms_of_account<'a>(&'a self, id: &'a str) -> impl Iterator<Item = Room> {
         Storage::ALL.into_iter().filter_map(move |store| {
             let rooms = self
                 .servers
@@ -305,7 +305,7 @@ impl RollCall {
         free.fold(0, u64::saturating_add)
     }
 
-    pub(crate) fn origin(&self) -> Origin {
+    pub fn origin(&self) -> Origin {
         let mut origin = Origin::default();
         origin.domain = Some(self.domain.clone());
         origin.clusters = self
@@ -317,7 +317,7 @@ impl RollCall {
     }
 
     /// Names what a system does not include.
-    pub(crate) fn describe_other_domains(&self) -> impl Iterator<Item = String> {
+    pub fn describe_other_domains(&self) -> impl Iterator<Item = String> {
         self.other_domains.iter().map(|domain| {
             format!("the servers of domain `{domain}` are another system; connect to one of them for their streams")
         })

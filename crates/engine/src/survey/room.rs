@@ -5,12 +5,12 @@ use serde_json::Value;
 use lifeboat_model::internal::config::Storage;
 
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Room {
-    pub(crate) store: Storage,
-    pub(crate) used: u64,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Room {
+    pub store: Storage,
+    pub used: u64,
     /// Zero if it is not reported.
-    pub(crate) limit: u64,
+    pub limit: u64,
 }
 
 impl Room {
@@ -25,7 +25,7 @@ impl Room {
         }
     }
 
-    pub(crate) fn percent_used(self) -> u128 {
+    pub fn percent_used(self) -> u128 {
         (u128::from(self.used) * 100)
             .checked_div(self.limit.into())
             .unwrap_or(0)

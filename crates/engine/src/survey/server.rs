@@ -14,16 +14,16 @@ use lifeboat_model::internal::parse_time_ns;
 
 /// A server that has responded.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Server {
-    pub(crate) name: String,
-    pub(crate) id: String,
-    pub(crate) cluster: String,
-    pub(super) domain: String,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Server {
+    pub name: String,
+    pub id: String,
+    pub cluster: String,
+    pub domain: String,
     version: String,
-    pub(crate) tags: Vec<String>,
+    pub tags: Vec<String>,
     /// The names of its accounts, by id.
-    pub(super) accounts: BTreeMap<String, String>,
+    pub accounts: BTreeMap<String, String>,
     pub(super) account_rooms: BTreeMap<String, [Room; 2]>,
     report: Value,
 }
@@ -41,7 +41,7 @@ struct Sender {
 }
 
 impl Server {
-    pub(super) fn parse(payload: &[u8]) -> Option<Self> {
+    pub fn parse(payload: &[u8]) -> Option<Self> {
         let mut response: Value = serde_json::from_slice(payload).ok()?;
         let sender = Sender::deserialize(response.get("server")?).ok()?;
         let mut server = Self {
@@ -74,24 +74,24 @@ impl Server {
         self.report["disabled"] != true
     }
 
-    pub(super) fn meta(&self) -> &Value {
+    pub fn meta(&self) -> &Value {
         &self.report["meta_cluster"]
     }
 
-    pub(crate) fn version(&self) -> Option<Version> {
+    pub fn version(&self) -> Option<Version> {
         Version::parse(&self.version).ok()
     }
 
-    pub(crate) fn time_ns(&self) -> Option<i64> {
+    pub fn time_ns(&self) -> Option<i64> {
         self.report["now"].as_str().and_then(parse_time_ns)
     }
 
-    pub(crate) fn sync_delay(&self) -> Option<Duration> {
+    pub fn sync_delay(&self) -> Option<Duration> {
         sync_delay(&self.report["config"])
     }
 
     /// Returns a text of its JetStream configuration, which is empty if it is not set.
-    pub(crate) fn setting(&self, name: &str) -> &str {
+    pub fn setting(&self, name: &str) -> &str {
         self.report["config"][name].as_str().unwrap_or_default()
     }
 
@@ -102,7 +102,7 @@ impl Server {
         limit.is_some_and(|limit| limit > 0 && self.report["ha_assets"].as_u64() > Some(limit))
     }
 
-    pub(crate) fn rooms(&self) -> [Room; 2] {
+    pub fn rooms(&self) -> [Room; 2] {
         Storage::ALL.map(|store| {
             let [used, _, limit] = self.usage(store.usage_key());
             Room { store, used, limit }
@@ -110,7 +110,7 @@ impl Server {
     }
 
     /// Returns the used bytes, the reserved ones and the limit of its `storage` or its `memory`.
-    pub(crate) fn usage(&self, kind: &str) -> [u64; 3] {
+    pub fn usage(&self, kind: &str) -> [u64; 3] {
         let report = &self.report;
         let values = [
             &report[kind],

@@ -31,10 +31,10 @@ const RESTARTS_SINCE: Version = Version::new(2, 15, 0);
 
 /// What one server has of a stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Replica {
-    pub(crate) state: ReplicaState,
-    pub(crate) first_time_ns: Option<i64>,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Replica {
+    pub state: ReplicaState,
+    pub first_time_ns: Option<i64>,
     last_time_ns: Option<i64>,
     /// Whether it reports itself as the leader.
     pub(crate) is_leader: bool,
@@ -42,27 +42,27 @@ pub(crate) struct Replica {
 
 /// A stream that at least one server has.
 #[derive(Debug, Clone)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct SeenStream {
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct SeenStream {
     /// The report of the leader, or else of the replica that is furthest.
-    pub(crate) info: StreamInfo,
+    pub info: StreamInfo,
     /// The members of its Raft group in that report.
-    pub(crate) peers: BTreeSet<String>,
-    pub(crate) subjects: u64,
-    pub(crate) replicas: BTreeMap<String, Replica>,
+    pub peers: BTreeSet<String>,
+    pub subjects: u64,
+    pub replicas: BTreeMap<String, Replica>,
     /// The durable consumers, with the report of their leader if they have one.
-    pub(crate) consumers: BTreeMap<String, Option<ConsumerInfo>>,
+    pub consumers: BTreeMap<String, Option<ConsumerInfo>>,
 }
 
 impl SeenStream {
     /// Whether no replica has reached this sequence, or has a message from after this time.
-    pub(crate) fn ends_before(&self, sequence: u64, time: OffsetDateTime) -> bool {
+    pub fn ends_before(&self, sequence: u64, time: OffsetDateTime) -> bool {
         (self.replicas.values()).all(|one| one.state.last_seq < sequence)
             && self.last_time_ns().map(i128::from) <= Some(time.unix_timestamp_nanos())
     }
 
     /// Returns the time of the newest message that a replica has or had.
-    pub(crate) fn last_time_ns(&self) -> Option<i64> {
+    pub fn last_time_ns(&self) -> Option<i64> {
         self.replicas
             .values()
             .filter_map(|one| one.last_time_ns)
@@ -127,16 +127,16 @@ impl SeenStream {
         }
     }
 
-    pub(crate) fn config(&self) -> Option<&Map<String, Value>> {
+    pub fn config(&self) -> Option<&Map<String, Value>> {
         self.info.config.as_object()
     }
 
-    pub(crate) fn store(&self) -> Storage {
+    pub fn store(&self) -> Storage {
         self.info.settings().storage()
     }
 
     /// Returns the servers whose replicas have had a message.
-    pub(crate) fn holders(&self) -> impl Iterator<Item = &String> {
+    pub fn holders(&self) -> impl Iterator<Item = &String> {
         let used = self
             .replicas
             .iter()
@@ -145,7 +145,7 @@ impl SeenStream {
     }
 
     /// Returns the consumers that are configured with one replica.
-    pub(crate) fn single_consumers(&self) -> impl Iterator<Item = &ConsumerInfo> {
+    pub fn single_consumers(&self) -> impl Iterator<Item = &ConsumerInfo> {
         self.consumers
             .values()
             .flatten()
@@ -153,16 +153,16 @@ impl SeenStream {
     }
 
     /// Whether it has not heard from an upstream since its election.
-    pub(crate) fn is_connecting(&self) -> bool {
+    pub fn is_connecting(&self) -> bool {
         self.info.upstreams().any(|one| one.last_seen().is_none())
     }
 
     /// Returns the number of replicas that report themselves as its leader.
-    pub(crate) fn leaders(&self) -> usize {
+    pub fn leaders(&self) -> usize {
         self.replicas.values().filter(|one| one.is_leader).count()
     }
 
-    pub(crate) fn quorum(&self, call: &RollCall) -> Quorum {
+    pub fn quorum(&self, call: &RollCall) -> Quorum {
         let responding = self.peers.iter().filter(|peer| call.server(peer).is_some());
         Quorum::new(self.peers.len(), responding.count())
     }
@@ -170,23 +170,23 @@ impl SeenStream {
 
 /// The accounts and streams of a system at one moment.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(test, derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Survey {
-    pub(crate) roll_call: RollCall,
+#[cfg_attr(feature = "recordings", derive(serde::Serialize, serde::Deserialize))]
+pub struct Survey {
+    pub roll_call: RollCall,
     /// The start of the survey, by the clocks of the servers.
-    pub(crate) start_ns: i64,
+    pub start_ns: i64,
     /// Its end.
-    pub(crate) time_ns: i64,
+    pub time_ns: i64,
     /// The names of the accounts that have JetStream and are loaded, by id.
-    pub(crate) accounts: BTreeMap<String, String>,
-    pub(crate) streams: BTreeMap<StreamKey, SeenStream>,
+    pub accounts: BTreeMap<String, String>,
+    pub streams: BTreeMap<StreamKey, SeenStream>,
     /// The servers that have responded to the roll call, but have not listed all of their streams.
-    pub(crate) slow: BTreeSet<String>,
+    pub slow: BTreeSet<String>,
 }
 
 impl Survey {
     /// Takes a roll call, and lists the streams. Together, that takes no longer than `within`.
-    pub(crate) async fn take(
+    pub async fn take(
         system: &Connection,
         earlier: &RollCall,
         with_consumers: bool,
@@ -249,23 +249,20 @@ impl Survey {
     }
 
     /// Whether a stream has sources that notice a restored upstream when they connect again.
-    pub(crate) fn can_restart_sources(&self, key: &StreamKey) -> bool {
+    pub fn can_restart_sources(&self, key: &StreamKey) -> bool {
         (self.streams.get(key)).is_some_and(|one| one.info.mirror.is_none())
             && self.has_replica_on(key, &RESTARTS_SINCE)
     }
 
     /// Whether a server with a replica of a stream has this version, or a later one.
-    pub(crate) fn has_replica_on(&self, key: &StreamKey, version: &Version) -> bool {
+    pub fn has_replica_on(&self, key: &StreamKey, version: &Version) -> bool {
         let seen = self.streams.get(key).into_iter();
         let nodes = seen.flat_map(|one| one.replicas.keys());
         let mut servers = nodes.filter_map(|node| self.roll_call.server(node));
         servers.any(|one| one.version().as_ref() >= Some(version))
     }
 
-    pub(crate) fn streams_of<'a>(
-        &'a self,
-        account: &'a str,
-    ) -> impl Iterator<Item = &'a SeenStream> {
+    pub fn streams_of<'a>(&'a self, account: &'a str) -> impl Iterator<Item = &'a SeenStream> {
         let streams = self.streams.range(StreamKey::new(account, "")..);
         streams
             .take_while(move |(key, _)| key.account == account)
@@ -273,7 +270,7 @@ impl Survey {
     }
 
     /// Names the servers that can have further streams.
-    pub(crate) fn unseen(&self) -> Option<String> {
+    pub fn unseen(&self) -> Option<String> {
         let mut names = self.roll_call.absent_names();
         names.extend(self.slow.iter().cloned());
         (!names.is_empty()).then(|| names.join(", "))
@@ -334,9 +331,7 @@ async fn list_account(
 }
 
 /// Replaces the names that several accounts have by their ids. Later names of one id count.
-pub(crate) fn unique_names(
-    names: impl IntoIterator<Item = (String, String)>,
-) -> BTreeMap<String, String> {
+pub fn unique_names(names: impl IntoIterator<Item = (String, String)>) -> BTreeMap<String, String> {
     let (mut names, mut uses) = (BTreeMap::from_iter(names), BTreeMap::<String, usize>::new());
     for word in names.iter().flat_map(|(id, name)| [id, name]) {
         *uses.entry(word.clone()).or_default() += 1;

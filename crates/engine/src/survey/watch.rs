@@ -11,10 +11,10 @@ use lifeboat_wait::pause_for;
 use lifeboat_client::internal::Result;
 
 /// A difference has to last this long before anything rests on it.
-pub(crate) const LASTING: Duration = Duration::from_secs(4);
+pub const LASTING: Duration = Duration::from_secs(4);
 
 /// Something that was looked at once.
-pub(crate) trait Watched: Send {
+pub trait Watched: Send {
     fn look_again(&mut self) -> BoxFuture<'_, Result<()>>;
 
     /// Whether another look would show nothing new.
@@ -22,18 +22,18 @@ pub(crate) trait Watched: Send {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pace {
-    pub(crate) interval: Duration,
+pub struct Pace {
+    pub interval: Duration,
     /// The number of further looks at something that seems settled.
-    pub(crate) min_looks: usize,
+    pub min_looks: usize,
     /// How long something is watched that does not settle.
-    pub(crate) patience: Duration,
+    pub patience: Duration,
     /// After this time, not even the `min_looks` are taken.
-    pub(crate) deadline: Option<Instant>,
+    pub deadline: Option<Instant>,
 }
 
 /// Ends at the first look that fails.
-pub(crate) async fn watch(watched: &mut dyn Watched, pace: Pace) -> Result<()> {
+pub async fn watch(watched: &mut dyn Watched, pace: Pace) -> Result<()> {
     let began = Instant::now();
     for looks in 0.. {
         let is_late = pace

@@ -24,7 +24,7 @@ const MAX_ATTEMPTS: usize = 8;
 pub struct Logins {
     candidates: Vec<Candidate>,
     /// Descriptions of the credentials files that have no JWT of a user.
-    pub(crate) ignored: Vec<String>,
+    pub ignored: Vec<String>,
     /// The connections so far, by the label of their login.
     open: Arc<Mutex<BTreeMap<String, Connection>>>,
 }
@@ -188,7 +188,7 @@ impl Logins {
         self.open = Arc::clone(&earlier.open);
     }
 
-    pub(crate) fn sources(&self) -> BTreeSet<LoginSource> {
+    pub fn sources(&self) -> BTreeSet<LoginSource> {
         self.candidates
             .iter()
             .filter_map(|candidate| candidate.source.clone())

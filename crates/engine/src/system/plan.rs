@@ -42,7 +42,7 @@ pub struct SystemPlan {
     pub not_restorable: BTreeMap<String, BackupError>,
     /// Limits of the servers that the accounts exceed together.
     pub exceeded_limits: Vec<String>,
-    pub(super) backup: SystemFiles,
+    pub backup: SystemFiles,
     /// By id.
     pub(super) planned: BTreeMap<String, PlannedAccount>,
     /// The accounts without a JWT, whose plans can't be executed.
@@ -106,7 +106,7 @@ impl SystemPlan {
         }
     }
 
-    pub(super) fn new(backup: &SystemFiles) -> Self {
+    pub fn new(backup: &SystemFiles) -> Self {
         Self {
             jwts: BTreeMap::new(),
             not_restorable: BTreeMap::new(),

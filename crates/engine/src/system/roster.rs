@@ -40,12 +40,12 @@ pub struct RosterAccount {
     pub name: String,
     pub connection: Connection,
     pub options: AccountOptions,
-    pub(super) suspects: Suspects,
+    pub suspects: Suspects,
 }
 
 /// The streams of an account whose backups can lack what a disk has.
 #[derive(Debug)]
-pub(super) struct Suspects {
+pub struct Suspects {
     /// Those for which a server reports an error.
     pub(super) unhealthy: Vec<String>,
     /// Those with a follower that has more messages than the leader.

@@ -2,9 +2,9 @@
 
 use glob::Pattern;
 
-use crate::audit::{Lack, RunningStream, describe_lacks, find_backups_of};
 use crate::backup::{AccountPlan, Action, BackupError, Result, run_blocking};
 use crate::copies::StreamKey;
+use crate::losses::{Lack, RunningStream, describe_lacks, find_backups_of};
 use crate::survey::Survey;
 use lifeboat_archive::internal::offline::AccountFiles;
 use lifeboat_client::internal::Connection;

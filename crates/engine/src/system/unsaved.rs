@@ -7,9 +7,8 @@ use futures_util::future::BoxFuture;
 use lifeboat_wait::pause_for;
 
 use super::roster::{HEALTH_WITHIN, Roster, RosterAccount, take_survey};
-use crate::audit::{Difference, compare_replicas};
 use crate::copies::StreamKey;
-use crate::survey::{Health, LASTING, SeenStream, SystemConnection};
+use crate::survey::{Difference, Health, LASTING, SeenStream, SystemConnection, compare_replicas};
 use lifeboat_archive::internal::offline::AccountRecord;
 
 type Saved<'a> = (&'a RosterAccount, &'a AccountRecord);

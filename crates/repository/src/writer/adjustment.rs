@@ -1,8 +1,8 @@
 //! Adjusts the changes of a round to the options of its writer and its repository.
 
 use crate::repository::Repository;
-use lifeboat_engine::internal::audit::concealed;
 use lifeboat_engine::internal::backup::Changes;
+use lifeboat_engine::internal::continuity::concealed;
 use lifeboat_model::internal::NameFilter;
 use lifeboat_model::internal::accident::Damage;
 

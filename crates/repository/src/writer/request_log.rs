@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lifeboat_client::internal::Announcement;
-use lifeboat_engine::internal::audit::concealed;
 use lifeboat_engine::internal::backup::Baseline;
+use lifeboat_engine::internal::continuity::concealed;
 use lifeboat_model::internal::accident::{LoweredLimit, Operation, Request};
 use lifeboat_model::internal::{Retention, StreamKind};
 

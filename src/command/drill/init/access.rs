@@ -5,7 +5,7 @@ use std::path::Path;
 use lifeboat_client::internal::{
     ConnectSettings, KeyFile, Login, context_names, read_context, selected_context,
 };
-use lifeboat_drill::internal::access::{Access, Account, User, account_of_login, read_jwt};
+use lifeboat_spec::internal::access::{Access, Account, User, account_of_login, read_jwt};
 use toml::{Table, Value};
 
 use crate::cli::DrillInit;
@@ -13,7 +13,7 @@ use crate::command::output::report_notes;
 use crate::command::paths::relative;
 use crate::command::{Failure, connect};
 use crate::exit::Exit;
-use crate::scenario::{ScriptLogin, StarterAccess};
+use lifeboat_lab::internal::scenario::{ScriptLogin, StarterAccess};
 
 /// The account from which the definitions were read.
 pub(super) struct LiveAccount {

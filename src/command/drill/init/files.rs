@@ -8,7 +8,7 @@ use std::path::Path;
 use crate::command::Failure;
 use crate::command::paths::cannot;
 use crate::exit::Exit;
-use crate::scenario::StarterFile;
+use lifeboat_lab::internal::scenario::StarterFile;
 
 /// The directory for the definitions of a live system.
 pub(crate) const STREAMS: &str = "streams";

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::config_files::{SaveOptions, read_all, save};
+use lifeboat_config::internal::{SaveOptions, read_all, save};
 use lifeboat_harness::{DEFAULT_VERSION, KNOWN_VERSIONS, ServerConfig, choose_version};
 use lifeboat_kubernetes::{Chart, check_chart, find_overrides};
 use lifeboat_model::internal::NameFilter;
@@ -22,14 +22,15 @@ use crate::command::output::report_notes;
 use crate::command::paths::{cannot, relative, save_pipes};
 use crate::command::{Failure, Outcome, connect};
 use crate::exit::Exit;
-use crate::model::quote_path;
-use crate::scenario::{
-    NEXT_OVERRIDES, OVERRIDES, Source, StarterFile, StarterRelease, StoreLimits, System,
-    release_files, starter_files,
-};
 use crate::ui;
 use access::{LiveAccount, discover_access};
 use files::{NewDirectory, STREAMS, create, write};
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::scenario::{
+    NEXT_OVERRIDES, OVERRIDES, StarterFile, StarterRelease, StoreLimits, System, release_files,
+    starter_files,
+};
 
 pub(crate) async fn run(options: DrillInit) -> Outcome {
     let streams = quote_path(&options.directory.join(STREAMS));

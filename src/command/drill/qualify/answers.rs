@@ -9,10 +9,10 @@ use super::super::scenarios::find_binary;
 use super::plan::Plan;
 use crate::cli::{Qualify, ServerArgs};
 use crate::command::Failure;
-use crate::qualify::{Change, Check, Unfinished};
 use crate::report::differences::replay_command;
 use crate::report::qualification::DIFFERENCES;
 use crate::ui;
+use lifeboat_lab::internal::qualify::{Change, Check, Unfinished};
 
 /// A pipeline that runs again should try the same requests.
 const SEED: u64 = 1;

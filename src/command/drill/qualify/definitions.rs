@@ -13,7 +13,7 @@ use super::plan::Plan;
 use crate::cli::Qualify;
 use crate::command::Failure;
 use crate::exit::Exit;
-use crate::qualify::{Account, Refusal};
+use lifeboat_lab::internal::qualify::{Account, Refusal};
 
 const CREATED_WITHIN: Duration = Duration::from_secs(120);
 /// One server can't meet these.

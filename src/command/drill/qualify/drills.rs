@@ -10,11 +10,11 @@ use super::super::scenarios::Runner;
 use super::plan::{Plan, PlannedDrill, PlannedStage};
 use crate::cli::Qualify;
 use crate::command::Failure;
-use crate::model::TestResult;
-use crate::qualify::{Run, StageRuns};
 use crate::report::Detail;
-use crate::scheduler::ResourcePool;
 use crate::ui::{self, DrillProgress};
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::qualify::{Run, StageRuns};
+use lifeboat_lab::internal::scheduler::ResourcePool;
 
 /// How often a drill that does not pass runs on each side.
 const ROUNDS: usize = 3;

@@ -18,10 +18,10 @@ use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
 use crate::html_report::qualification_html;
-use crate::model::TestResult;
-use crate::qualify::{Check, Qualification, find_defects, judge_stages};
 use crate::report::qualification as report;
 use crate::ui;
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::qualify::{Check, Qualification, find_defects, judge_stages};
 use plan::Plan;
 
 pub(crate) async fn run(mut options: Qualify) -> Outcome {

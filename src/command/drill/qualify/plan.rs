@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::config_files::read_all;
+use lifeboat_config::internal::read_all;
 use lifeboat_harness::ServerBinary;
 use lifeboat_model::internal::finding::{Findings, Kind};
 use lifeboat_model::internal::{NameFilter, count};
@@ -19,9 +19,10 @@ use crate::command::report_files::write_atomically;
 use crate::command::{Failure, connect};
 use crate::environment::check_configs;
 use crate::exit::Exit;
-use crate::model::quote_path;
-use crate::qualify::{Account, Check, Unfinished, Usage};
-use crate::scenario::{Source, Stage, StarterAccess, StoreLimits, System, stage_file};
+use lifeboat_drill::internal::model::quote_path;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::qualify::{Account, Check, Unfinished, Usage};
+use lifeboat_lab::internal::scenario::{Stage, StarterAccess, StoreLimits, System, stage_file};
 
 pub(super) struct Plan {
     pub(super) sides: Sides,

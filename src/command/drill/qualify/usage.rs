@@ -11,9 +11,9 @@ use lifeboat_model::internal::count;
 use crate::cli::Qualify;
 use crate::command::Failure;
 use crate::exit::Exit;
-use crate::qualify::{Account, Usage, features_in_history};
 use crate::ui;
 use lifeboat_check::history::read_history;
+use lifeboat_lab::internal::qualify::{Account, Usage, features_in_history};
 
 const NEWEST_MESSAGES: u64 = 20;
 const HEADERS_WITHIN: Duration = Duration::from_secs(30);

@@ -6,15 +6,15 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use lifeboat_check::history::DeliveryGuarantee;
+use lifeboat_config::internal::read_all;
 use lifeboat_drill::internal::artifacts::create_run_directory;
-use lifeboat_engine::internal::config_files::read_all;
 use lifeboat_model::internal::config::StreamConfig;
 
 use crate::cli::{Delivery, DrillService};
 use crate::command::Failure;
 use crate::command::paths::{cannot, relative};
 use crate::exit::Exit;
-use crate::service::{DefinedStream, Orders, Service};
+use lifeboat_lab::internal::service::{DefinedStream, Orders, Service};
 
 pub(super) fn check_dependencies(options: &DrillService) -> Result<(), Failure> {
     let mut names = BTreeSet::new();

@@ -15,8 +15,8 @@ use crate::command::paths::save_pipes;
 use crate::command::report_files::ReportFiles;
 use crate::environment::DrillSettings;
 use crate::exit::Exit;
-use crate::model::TestResult;
-use crate::service::{Batch, Obstacle, ServiceDrill, ServiceResults, Verdict};
+use lifeboat_check::model::TestResult;
+use lifeboat_lab::internal::service::{Batch, Obstacle, ServiceDrill, ServiceResults, Verdict};
 use runs::ServiceRunner;
 
 pub(crate) async fn run(mut options: DrillService) -> Outcome {

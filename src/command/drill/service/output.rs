@@ -3,10 +3,11 @@
 use crate::command::Failure;
 use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::html_report::{HtmlReport, service_html};
-use crate::matrix::{SkipCause, SkippedDrill};
+use crate::report::service::describe_obstacle;
 use crate::report::{RunsReport, service as report};
-use crate::service::ServiceResults;
 use crate::ui;
+use lifeboat_lab::internal::matrix::{SkipCause, SkippedDrill};
+use lifeboat_lab::internal::service::ServiceResults;
 
 pub(super) fn write(
     results: &ServiceResults,
@@ -61,8 +62,13 @@ fn skipped_drills(results: &ServiceResults) -> Vec<SkippedDrill> {
         planned_runs: 1,
     };
     let untried = results.untried.iter();
-    let untried = untried
-        .map(|(drill, obstacle)| skip(drill.name(), obstacle.to_string(), !results.are_requested));
+    let untried = untried.map(|(drill, obstacle)| {
+        skip(
+            drill.name(),
+            describe_obstacle(obstacle),
+            !results.are_requested,
+        )
+    });
     let bypassed = results.bypassed.iter();
     let bypassed = bypassed.map(|name| {
         skip(

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use lifeboat_check::history::{TimedEvent, read_history};
-use lifeboat_drill::internal::access::remove_secrets;
+use lifeboat_spec::internal::access::remove_secrets;
 use lifeboat_wait::pause_for;
 use parking_lot::Mutex;
 
@@ -18,11 +18,13 @@ use crate::command::paths::cannot;
 use crate::drill::run_drill;
 use crate::environment::{DrillSettings, Silent};
 use crate::exit::Exit;
-use crate::report::service::explain;
-use crate::scenario::Source;
-use crate::scheduler::{ResourceCost, ResourcePool};
-use crate::service::{Batch, DrillRow, Profile, Service, ServiceDrill, Verdict, reached_calls};
+use crate::report::service::{explain, verdict_text};
 use crate::ui;
+use lifeboat_drill::internal::scenario::Source;
+use lifeboat_lab::internal::scheduler::{ResourceCost, ResourcePool};
+use lifeboat_lab::internal::service::{
+    Batch, DrillRow, Profile, Service, ServiceDrill, Verdict, reached_calls,
+};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -229,6 +231,6 @@ fn announce(row: &DrillRow, position: &str) {
     ui::status(&format!(
         "{position}{}: {}{cause}",
         row.drill.name(),
-        row.verdict()
+        verdict_text(row.verdict())
     ));
 }

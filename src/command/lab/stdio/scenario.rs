@@ -5,10 +5,9 @@ use std::error::Error as _;
 use serde_json::{Map, Value, json};
 
 use super::protocol::{Error, Start};
-use crate::scenario::{Document, TypedStep};
-use crate::spec::Diagnostic;
-use crate::spec::notation::merge;
 use lifeboat_drill::Drill;
+use lifeboat_drill::internal::scenario::{Document, TypedStep};
+use lifeboat_spec::internal::{Diagnostic, merge};
 
 pub(super) fn drill_of(start: &Start) -> Result<Drill, Error> {
     let mut fields = start.scenario.clone().unwrap_or_default();

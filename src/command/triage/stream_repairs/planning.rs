@@ -13,14 +13,14 @@ use crate::command::triage::saved_backups::{Connections, log_in, open_backup};
 use crate::exit::Exit;
 use crate::report::recovery_plan::PlanReport;
 use lifeboat_client::internal::Connection;
-use lifeboat_engine::internal::backup::{
+use lifeboat_model::internal::list_names;
+use lifeboat_repair::internal::{
     Change, Forecast, LossSource, RecoveryPlan, RecoveryRequest, StreamLoss, SystemStream,
 };
-use lifeboat_engine::internal::triage::recovery::{
+use lifeboat_triage::internal::recovery::{
     Journal, RepairState, StreamRecord, StreamSources, StreamTask, StreamWork,
 };
-use lifeboat_engine::internal::triage::{StreamTriage, Triage};
-use lifeboat_model::internal::list_names;
+use lifeboat_triage::internal::{StreamTriage, Triage};
 
 /// The number of restore points that are exported at the same time.
 const PARALLEL_EXPORTS: usize = 8;

@@ -16,8 +16,8 @@ use super::service_faults::ServiceFaults;
 use crate::checker::Activity;
 use crate::environment::patience::wait_at_most;
 use crate::history::{AppEvent, ServiceFact};
-use crate::spec::AppSpec;
 use crate::traffic::Requests;
+use lifeboat_spec::internal::AppSpec;
 
 /// How long the proxies may take to read the last bytes of a process that has exited.
 const CLOSED_WITHIN: Duration = Duration::from_secs(2);

@@ -11,8 +11,8 @@ use super::service_faults::ServiceFaults;
 use super::trap::{Aim, Effect, Trap};
 use crate::history::{AccountFact, AppEvent, Event, SENDER, ServiceFact};
 use crate::interception::{Candidate, Interceptor, Judge, Targets, Treatment};
-use crate::spec::{MessageKind, StreamSpec};
 use lifeboat_archive::internal::protocol::Message;
+use lifeboat_spec::internal::{MessageKind, StreamSpec};
 
 #[derive(Default)]
 pub(crate) struct ClientFaults(Mutex<State>);

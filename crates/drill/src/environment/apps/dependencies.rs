@@ -16,7 +16,7 @@ use super::order_calls::Conversation;
 use super::recording::Recording;
 use super::service_faults::CallTreatment;
 use crate::history::{AppEvent, CallFate, DependencyCall};
-use crate::spec::Dependency;
+use lifeboat_spec::internal::Dependency;
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::app::App;
 use super::recording::{Declarations, Recording, Wiring};
-use crate::spec::AppSpec;
+use lifeboat_spec::internal::AppSpec;
 
 pub(crate) struct Guests {
     /// Its address leads to any running node.

@@ -16,7 +16,7 @@ use super::recording::Wiring;
 use crate::checker::Activity;
 use crate::environment::step_error::{Outcome, failed, not_run};
 use crate::history::{AppEvent, HistoryWriter};
-use crate::spec::Setup;
+use lifeboat_spec::internal::Setup;
 
 pub(crate) struct Apps {
     pub(crate) wiring: Wiring,

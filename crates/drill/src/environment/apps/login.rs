@@ -6,8 +6,8 @@ use std::path::Path;
 
 use lifeboat_harness::{Cluster, Credentials, LoginProblem, ProxyLogin, ProxyTls};
 
-use crate::access::{Certificates, TlsRules};
-use crate::spec::AppSpec;
+use lifeboat_spec::internal::AppSpec;
+use lifeboat_spec::internal::access::{Certificates, TlsRules};
 
 /// Returns the login of an application's addresses, and the certificate of their CA as PEM if that is new. Paths are relative to
 /// `directory`.

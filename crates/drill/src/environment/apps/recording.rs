@@ -18,8 +18,8 @@ use crate::history::{
     AccountFact, AppConsumer, AppEvent, Event, HistoryWriter, PublishOutcome, SENDER, ServiceFact,
 };
 use crate::interception::Interceptor;
-use crate::spec::{AppSpec, StreamSpec};
 use crate::traffic::{Contents, Requests, Session};
+use lifeboat_spec::internal::{AppSpec, StreamSpec};
 
 /// The most events of an application's traffic. Checkers keep the whole history in memory.
 const MAX_EVENTS: u64 = 3_000_000;

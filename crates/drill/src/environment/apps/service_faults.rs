@@ -14,8 +14,8 @@ use super::order_calls::{Conversation, OrderCalls};
 use super::plan::{CrashPoint, Hit, Plan};
 use crate::history::{AppDelivery, AppEvent, CallFate, CallFault};
 use crate::interception::{Candidate, Treatment};
-use crate::spec::MessageKind;
 use lifeboat_archive::internal::protocol::Message;
+use lifeboat_spec::internal::MessageKind;
 
 /// The finished messages that show how many calls each one needs.
 const MEASURED_MESSAGES: u64 = 3;

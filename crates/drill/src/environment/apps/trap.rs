@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::interception::Candidate;
-use crate::spec::MessageKind;
+use lifeboat_spec::internal::MessageKind;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::landlock::{Grants, check_support};
 use crate::environment::context::DrillContext;
-use crate::spec::{Confinement, Exceptions, Setup};
+use lifeboat_spec::internal::{Confinement, Exceptions, Setup};
 
 const ALLOW_UNCONFINED: &str = "LIFEBOAT_ALLOW_UNCONFINED";
 /// Writes to these change nothing that lasts. The `nats` CLI opens the terminal in each call.

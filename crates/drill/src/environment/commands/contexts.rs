@@ -8,7 +8,7 @@ use lifeboat_files::{PRIVATE_MODE, write_atomically};
 use lifeboat_harness::Credentials;
 use serde_json::{Value, json};
 
-use crate::access::Certificates;
+use lifeboat_spec::internal::access::Certificates;
 
 /// A context of the `nats` CLI.
 pub struct CliContext<'a> {

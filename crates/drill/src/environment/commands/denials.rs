@@ -216,7 +216,7 @@ mod tests {
 
     use super::super::landlock::Grants;
     use super::*;
-    use crate::spec::Exceptions;
+    use lifeboat_spec::internal::Exceptions;
 
     /// `DIR` stands for the directory of the scenario, which has `backups/old`, `work` and the plain file `run.sh`.
     fn describe(output: &str) -> Vec<String> {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::wrappers::{HIDDEN_CALLS, write_program};
 use crate::model::quote_path;
-use crate::spec::HostTools;
+use lifeboat_spec::internal::HostTools;
 
 /// They also stop a tool that a script calls by its full path.
 const HOST_VARIABLES: [(&str, &str); 4] = [
@@ -26,8 +26,8 @@ pub(super) fn hide(
 ) -> io::Result<Vec<(&'static str, &'static str)>> {
     let (label, code) = match tools {
         HostTools::Run => return Ok(Vec::new()),
-        HostTools::Refuse => ("error", 1),
         HostTools::Skip => ("note", 0),
+        HostTools::Refuse | _ => ("error", 1),
     };
     let calls = quote_path(&home.join(HIDDEN_CALLS));
     for name in HostTools::names(is_on_kubernetes) {

@@ -7,7 +7,7 @@ use lifeboat_harness::{Cluster, Credentials, Node};
 use crate::environment::context::DrillContext;
 use crate::environment::entrance::Entrance;
 use crate::environment::step_error::{Outcome, not_run};
-use crate::spec::CommandSpec;
+use lifeboat_spec::internal::CommandSpec;
 
 pub(crate) struct Launch<'a> {
     /// The output is appended to `commands/LABEL.log` in the artifacts.

@@ -22,8 +22,8 @@ use std::io;
 
 use super::context::DrillContext;
 use super::step_error::{Outcome, not_run};
-use crate::access::{Scripts, Secrets, insert_secrets};
 use contexts::secrets_of;
+use lifeboat_spec::internal::access::{Scripts, Secrets, insert_secrets};
 use output::OutputLog;
 
 impl DrillContext<'_> {

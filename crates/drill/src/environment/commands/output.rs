@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
-use crate::access::Secrets;
+use lifeboat_spec::internal::access::Secrets;
 
 /// Beyond this size, the file only gets the last lines.
 const MAX_FILE_BYTES: u64 = 16 << 20;

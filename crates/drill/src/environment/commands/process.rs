@@ -18,8 +18,8 @@ use super::landlock::spawn_confined;
 use super::output::OutputLog;
 use super::variables::Surroundings;
 use super::wrappers::read_clues;
-use crate::access::insert_secrets;
 use crate::history::Clue;
+use lifeboat_spec::internal::access::insert_secrets;
 use lifeboat_wait::pause_for;
 
 const SHELL: &str = "/bin/sh";

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use super::variables::{STORE_DIR, variable};
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
-use crate::spec::Nodes;
+use lifeboat_spec::internal::Nodes;
 
 /// The paths in a directory, and the digests of those that are files.
 type Content = BTreeMap<PathBuf, Option<Vec<u8>>>;

@@ -8,8 +8,8 @@ use lifeboat_harness::internal::UserDirectory;
 use serde_json::{Map, Value};
 
 use super::witness::Clues;
-use crate::access::{Access, Account, bar_of, permissions_of};
 use crate::history::Clue;
+use lifeboat_spec::internal::access::{Access, Account, bar_of, permissions_of};
 
 #[derive(Debug)]
 pub(super) struct Directory {

@@ -12,9 +12,9 @@ use lifeboat_harness::{Cluster, Credentials, Node, ProxyLogin, TappedProxies};
 use parking_lot::Mutex;
 
 use super::step_error::{Outcome, not_run};
-use crate::access::{Access, Certificates};
 use crate::history::Clue;
 use directory::Directory;
+use lifeboat_spec::internal::access::{Access, Certificates};
 use witness::{Clues, Witness};
 
 pub(crate) struct Entrance {

@@ -12,10 +12,10 @@ use memchr::memmem;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::access::{Access, Account};
 use crate::history::{Clue, Denial};
 use crate::traffic::jetstream::parse_denial;
 use lifeboat_archive::internal::protocol::{Frame, FrameReader, Message};
+use lifeboat_spec::internal::access::{Access, Account};
 
 const MAX_CLUES: usize = 100;
 /// How long the response to a restore request is held back.

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::{DiskEvent, Event};
-use crate::spec::Nodes;
+use lifeboat_spec::internal::Nodes;
 
 const RESPONSE_WITHIN: Duration = Duration::from_secs(30);
 

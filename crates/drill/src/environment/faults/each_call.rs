@@ -17,8 +17,8 @@ use crate::environment::orders::OrderSource;
 use crate::environment::patience::wait_at_most;
 use crate::environment::step_error::Outcome;
 use crate::history::{CallFault, FaultKind, ReachedCall, ServiceFact};
-use crate::spec::Fault;
 use crate::traffic::CallName;
+use lifeboat_spec::internal::Fault;
 
 /// The calls that a service makes in this time without an order are polls.
 const IDLE_TIME: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use lifeboat_harness::NetworkPath;
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::Event;
-use crate::spec::Nodes;
+use lifeboat_spec::internal::Nodes;
 
 pub(crate) struct NetworkSides {
     nodes: Vec<String>,

@@ -5,7 +5,7 @@ use lifeboat_harness::{Node, NodeState, StoreArea};
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::Event;
-use crate::spec::NodeSelector;
+use lifeboat_spec::internal::NodeSelector;
 
 impl<'a> DrillContext<'a> {
     /// Injects a fault into a node, and records it. `name` is the node's name in later steps.

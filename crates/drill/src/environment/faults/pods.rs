@@ -14,7 +14,7 @@ use crate::environment::step_error::{Outcome, not_run};
 use crate::environment::workload::Publisher;
 use crate::history::{Event, OutsideOperation, Presence};
 use crate::model::is_stream_full;
-use crate::spec::PODS_WITHIN;
+use lifeboat_spec::internal::PODS_WITHIN;
 
 /// How long pods may take at the end of a drill whose step has failed.
 const AFTER_FAILURE: Duration = Duration::from_secs(10);

@@ -8,7 +8,7 @@ use lifeboat_wait::until;
 use crate::environment::context::DrillContext;
 use crate::environment::observation::replicas_complete;
 use crate::environment::step_error::{Outcome, failed, not_run};
-use crate::spec::{Fault, NodeSelector, StreamSpec};
+use lifeboat_spec::internal::{Fault, NodeSelector, StreamSpec};
 
 const RECOVERS_WITHIN: Duration = Duration::from_secs(90);
 /// With fewer replicas, a stream has no leader until its server is back.

@@ -18,7 +18,7 @@ use crate::history::{
     AccountFact, AppConsumer, AppEvent, Event, InstanceChange, InstanceEvent, ServiceFact,
 };
 use crate::model::ConsumerRules;
-use crate::spec::Fault;
+use lifeboat_spec::internal::Fault;
 
 /// A worker can collect a batch for ten seconds before it calls a dependency.
 pub(super) const HITS_WITHIN: Duration = Duration::from_secs(15);

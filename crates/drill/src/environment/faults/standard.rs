@@ -17,7 +17,7 @@ use crate::environment::state::{FaultSettings, OpenFault};
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::{AppConsumer, FaultKind, ServiceFact};
 use crate::model::ConsumerRules;
-use crate::spec::{Fault, MessageKind};
+use lifeboat_spec::internal::{Fault, MessageKind};
 
 /// The messages before a fault that drops none, so that streams and consumers have something to lose.
 const LEAD_MESSAGES: u64 = 9;

@@ -8,9 +8,9 @@ use super::replica_health::{leader_state, replicas_complete};
 use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
 use crate::model::Routing;
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::{Connection, RequestError};
 use lifeboat_model::internal::{RemovalRules, StoredMessage, upstreams};
+use lifeboat_spec::internal::StreamSpec;
 
 /// Whether a stream has `replicas` complete replicas, and the last messages of its upstreams. Its standby, if it has one,
 /// must have its last messages as well.

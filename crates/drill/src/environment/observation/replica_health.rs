@@ -4,7 +4,7 @@
 use lifeboat_harness::{Cluster, NodeState, StreamMembers, StreamState};
 use lifeboat_wait::Probe;
 
-use crate::spec::StreamSpec;
+use lifeboat_spec::internal::StreamSpec;
 
 /// The members of a stream whose servers run.
 pub(crate) fn running_members(cluster: &Cluster, members: &StreamMembers) -> Vec<String> {

@@ -11,7 +11,7 @@ use crate::environment::commands::Launch;
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::history::DRIVER;
-use crate::spec::{CommandSpec, HostTools};
+use lifeboat_spec::internal::{CommandSpec, HostTools};
 
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(300);
 const GRACE: Duration = Duration::from_secs(5);

@@ -13,7 +13,7 @@ use crate::environment::patience::wait_at_most;
 use crate::environment::step_error::{Outcome, not_run};
 use crate::environment::workload::connect;
 use crate::history::{SENDER, ServiceFact};
-use crate::spec::{AppSpec, OrderTemplate};
+use lifeboat_spec::internal::{AppSpec, OrderTemplate};
 
 /// A service connects first, and creates its streams and consumers afterwards.
 const STREAM_WITHIN: Duration = Duration::from_secs(15);

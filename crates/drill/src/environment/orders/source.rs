@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::driver::DrivenOrders;
 use crate::environment::context::DrillContext;
 use crate::environment::step_error::Outcome;
-use crate::spec::OrderTemplate;
+use lifeboat_spec::internal::OrderTemplate;
 
 /// A fault can hold the request of a command for a whole `ack_wait`.
 const PLACED_WITHIN: Duration = Duration::from_mins(3);

@@ -10,7 +10,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::environment::apps::{App, Hit};
 use crate::environment::step_error::{Outcome, not_run};
-use crate::spec::Fault;
+use lifeboat_spec::internal::Fault;
 
 #[derive(Default)]
 pub(crate) struct ServiceTest {

@@ -14,8 +14,8 @@ use super::reader::ConsumerReader;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use crate::history::{AccountFact, AckOutcome, ClientEvent, Event};
 use crate::model::ConsumerRules;
-use crate::spec::{Reaction, StreamSpec, Workers, Workload};
 use lifeboat_client::internal::{Delivery, PullConsumer};
+use lifeboat_spec::internal::{Reaction, StreamSpec, Workers, Workload};
 
 const PULL_BATCH: usize = 100;
 /// After this many deliveries, pulls are larger. Otherwise the round trips of the acknowledgements would limit the rate.

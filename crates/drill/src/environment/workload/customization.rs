@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 
 use crate::history::{AppRemoval, PublishOutcome};
 use crate::model::matches;
-use crate::spec::{MessageForm, StreamSpec, example_subject, in_turn};
 use lifeboat_client::internal::RequestError;
+use lifeboat_spec::internal::{MessageForm, StreamSpec, example_subject, in_turn};
 
 #[derive(Clone, Default)]
 pub(crate) struct Customization {

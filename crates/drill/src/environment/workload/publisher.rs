@@ -19,9 +19,9 @@ use super::progress::LoadCounters;
 use super::recorder::{ANSWER_WITHIN, RETRY_DELAY, Recorder};
 use super::turns::Turns;
 use crate::history::{ClientEvent, Event, PublishOutcome};
-use crate::spec::{PublishMode, StreamSpec, Workload};
 use lifeboat_client::internal::{Connection, OutgoingMessage};
 use lifeboat_model::internal::Digest;
+use lifeboat_spec::internal::{PublishMode, StreamSpec, Workload};
 
 /// The most concurrent publishes of the workload. If servers hang, publishers wait.
 const MAX_IN_FLIGHT: usize = 256;

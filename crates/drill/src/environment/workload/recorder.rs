@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::clients::Clients;
 use super::progress::{LoadCounters, ProgressListener};
 use crate::history::{Event, HistoryWriter};
-use crate::spec::StreamSpec;
 use lifeboat_client::internal::Connection;
+use lifeboat_spec::internal::StreamSpec;
 
 /// A publish or acknowledgement without a response for that long has an unknown outcome.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@ use super::consumer::Consumer;
 use super::publisher::Publisher;
 use super::recorder::Recorder;
 use crate::history::{Event, HistoryWriter};
-use crate::spec::Setup;
+use lifeboat_spec::internal::Setup;
 
 /// The tasks of the workload. Dropping it stops them.
 pub(crate) struct RunningWorkload {

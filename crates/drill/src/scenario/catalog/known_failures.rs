@@ -5,10 +5,10 @@ use semver::Version;
 use super::super::file::Scenario;
 use crate::checker::CheckReport;
 use crate::model::{ExpectedResult, FindingKind, TestResult};
-use crate::spec::Result;
 use crate::steps::{STEPS, Step};
 use lifeboat_check::compat::remarks::is_failure_of;
 use lifeboat_model::internal::did_you_mean;
+use lifeboat_spec::internal::Result;
 
 impl Scenario {
     /// The expected result of a run. If the run breaks a bound of the known failure, it is `pass`, and names the bound.

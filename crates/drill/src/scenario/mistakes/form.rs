@@ -12,7 +12,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 use super::super::shape::{Field, Shape};
 use super::super::short_form::expand_step;
 use super::wording::{self, Place};
-use crate::spec::SpecError;
+use lifeboat_spec::internal::SpecError;
 
 pub(super) fn check(scenario: &mut DeTable<'_>, shape: &Shape) -> Vec<SpecError> {
     let mut check = FormCheck::default();

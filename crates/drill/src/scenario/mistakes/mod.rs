@@ -23,7 +23,7 @@ use toml::de::DeTable;
 use super::file::File;
 use super::shape::Shape;
 use crate::compat::scenario::Upgrade;
-use crate::spec::{Result, SpecError};
+use lifeboat_spec::internal::{Result, SpecError};
 use omission::Omission;
 
 /// The most parts that are taken out. Each costs a pass over the whole file.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
-use crate::spec::SpecError;
+use lifeboat_spec::internal::SpecError;
 
 /// The most errors of the parser that are examined. A file of another format has one in each line.
 const MAX_ERRORS: usize = 100;

@@ -5,7 +5,7 @@ use toml::de::DeValue;
 
 use super::super::shape::{Field, Shape};
 use super::example::{assignment, inline_table, written};
-use crate::spec::is_stream_field;
+use lifeboat_spec::internal::is_stream_field;
 
 /// The words of other tools, and ours.
 const SYNONYMS: [(&str, &str); 15] = [

@@ -41,11 +41,11 @@ const CHUNKS_AHEAD: usize = 8;
 
 /// The result of a comparison without a mismatch.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Comparison {
+pub struct Comparison {
     /// The servers whose replicas were compared. The name of a standalone server is empty.
-    pub(crate) replicas: Vec<String>,
+    pub replicas: Vec<String>,
     /// Messages that the server has removed for a valid reason.
-    pub(crate) missing_messages: MissingMessages,
+    pub missing_messages: MissingMessages,
     /// Durable consumers that lost their position, in sentences.
     pub(crate) misplaced_consumers: Vec<String>,
     /// Why the stream lacks its `max_bytes`, in a sentence.
@@ -54,7 +54,7 @@ pub(crate) struct Comparison {
 
 /// Whether clients can publish to a restored stream during its comparison.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Publishers {
+pub enum Publishers {
     Admitted,
     Blocked,
 }
@@ -81,7 +81,7 @@ fn count_unlisted(info: &StreamInfo) -> u64 {
 
 impl RestoreJob<'_> {
     /// Compares a restored stream with its backup, on every replica or only on the leader.
-    pub(crate) async fn compare_replicas(&self, publishers: Publishers) -> Result<Comparison> {
+    pub async fn compare_replicas(&self, publishers: Publishers) -> Result<Comparison> {
         let stream = &self.plan.stream;
         let mut comparison = Comparison::default();
         let info = self.wait_until_current(publishers).await?;

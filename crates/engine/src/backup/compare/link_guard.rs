@@ -7,7 +7,7 @@ use lifeboat_client::internal::{Connection, StreamInfo};
 
 impl RestoreJob<'_> {
     /// Returns a connection that reads only as long as the sizes in the backup show that the responses fit.
-    pub(super) async fn guarded(&self) -> Result<Connection> {
+    pub async fn guarded(&self) -> Result<Connection> {
         let stream = &self.plan.stream;
         let info = self.connection.leader_info(stream).await;
         let info = info.map_err(|error| BackupError::comparison_incomplete(stream, &error))?;

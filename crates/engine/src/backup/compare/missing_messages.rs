@@ -16,7 +16,7 @@ use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness};
 use lifeboat_model::internal::{Sequences, count};
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
-pub(crate) const SCHEDULE_HEADER: &str = "nats-schedule";
+pub const SCHEDULE_HEADER: &str = "nats-schedule";
 
 /// Number of messages that the server removed after the restore, by reason.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ enum Reason {
 
 impl MissingMessages {
     /// Returns the larger number for each reason.
-    pub(crate) fn max(self, other: Self) -> Self {
+    pub fn max(self, other: Self) -> Self {
         Self {
             expired: self.expired.max(other.expired),
             consumed: self.consumed.max(other.consumed),
@@ -77,7 +77,7 @@ impl MissingMessages {
     /// # Errors
     /// - [`BackupError::ContentMismatch`] if a message was lost.
     /// - [`BackupError::ComparisonIncomplete`] if the reason for a message is unknown.
-    pub(super) async fn explain(job: &RestoreJob<'_>, mut missing: Sequences) -> Result<Self> {
+    pub async fn explain(job: &RestoreJob<'_>, mut missing: Sequences) -> Result<Self> {
         let mut explained = Self::default();
         if missing.is_empty() {
             return Ok(explained);

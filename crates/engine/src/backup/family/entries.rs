@@ -6,24 +6,24 @@ use lifeboat_model::internal::Sequences;
 const CLOCK_SKEW_NS: i64 = 2_000_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) sequence: u64,
-    pub(super) time_ns: i64,
-    pub(super) digest: u64,
+pub struct Entry {
+    pub sequence: u64,
+    pub time_ns: i64,
+    pub digest: u64,
 }
 
 /// A message that a copy has taken from its upstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct CopiedEntry {
-    pub(super) sequence: u64,
+pub struct CopiedEntry {
+    pub sequence: u64,
     /// Its sequence in the upstream at that time.
-    pub(super) origin: u64,
-    pub(super) time_ns: i64,
-    pub(super) digest: u64,
+    pub origin: u64,
+    pub time_ns: i64,
+    pub digest: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CopyKind {
+pub enum CopyKind {
     /// It has the sequences and the times of its upstream.
     Mirror,
     /// It has its own, and names the origin in a header.
@@ -32,12 +32,12 @@ pub(super) enum CopyKind {
 
 /// The messages of an upstream that a copy selects.
 #[derive(Debug, Clone, Default)]
-pub(super) struct UpstreamEntries {
+pub struct UpstreamEntries {
     /// In the order of their sequences.
-    pub(super) entries: Vec<Entry>,
-    pub(super) last_sequence: u64,
+    pub entries: Vec<Entry>,
+    pub last_sequence: u64,
     /// The sequences whose messages its own realignment has removed, because it has or gets them at other ones.
-    pub(super) withdrawn: Sequences,
+    pub withdrawn: Sequences,
     /// Whether it has sources, so that it can have stored one message at different times.
     pub(super) is_aggregate: bool,
     /// The last message that is a rollup, if the copy allows none.
@@ -45,7 +45,7 @@ pub(super) struct UpstreamEntries {
 }
 
 impl UpstreamEntries {
-    pub(super) fn at(&self, sequence: u64) -> Option<&Entry> {
+    pub fn at(&self, sequence: u64) -> Option<&Entry> {
         let found = self
             .entries
             .binary_search_by_key(&sequence, |entry| entry.sequence);

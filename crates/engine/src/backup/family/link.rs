@@ -18,11 +18,11 @@ use lifeboat_model::internal::{RemovalRules, Sequences, parse_time_ns};
 
 /// A mirror, or one source of a stream.
 #[derive(Debug, Clone)]
-pub(crate) struct CopyLink {
+pub struct CopyLink {
     /// Its element of the copy's configuration.
-    pub(crate) config: Value,
+    pub config: Value,
     /// How the headers of the copy name the upstream.
-    pub(crate) upstream_key: String,
+    pub upstream_key: String,
     kind: CopyKind,
     /// The messages of the upstream that it copies.
     selection: MessageFilter,
@@ -34,16 +34,16 @@ pub(crate) struct CopyLink {
 
 /// A link, with what its upstream has.
 #[derive(Debug)]
-pub(crate) struct LinkedUpstream {
-    pub(crate) link: CopyLink,
-    pub(crate) snapshot: UpstreamSnapshot,
+pub struct LinkedUpstream {
+    pub link: CopyLink,
+    pub snapshot: UpstreamSnapshot,
     entries: UpstreamEntries,
 }
 
 impl CopyLink {
     /// Returns the links of a stream whose messages show what it has copied. Those of a queue leave when they are finished, those of
     /// counters have other totals than their originals, and a link with its own consumer has its position there.
-    pub(crate) fn all_of(config: &Map<String, Value>) -> Vec<Self> {
+    pub fn all_of(config: &Map<String, Value>) -> Vec<Self> {
         let model = StreamModel::of(config).ok();
         let is_comparable =
             |model: &StreamModel| !matches!(model.meaning, Meaning::Jobs | Meaning::Counters);
@@ -78,17 +78,17 @@ impl CopyLink {
         links.collect()
     }
 
-    pub(crate) fn is_mirror(&self) -> bool {
+    pub fn is_mirror(&self) -> bool {
         self.kind == CopyKind::Mirror
     }
 
     /// Whether its messages can return to the upstream as they are.
-    pub(crate) fn keeps_subjects(&self) -> bool {
+    pub fn keeps_subjects(&self) -> bool {
         self.keeps_subjects
     }
 
     /// The repair of the upstream has `withdrawn` some of its sequences.
-    pub(crate) fn with_upstream(
+    pub fn with_upstream(
         self,
         upstream: &StreamBackup,
         withdrawn: Sequences,
@@ -107,7 +107,7 @@ impl CopyLink {
     }
 
     /// Finds what a copy has after the end of its upstream's backup.
-    pub(crate) fn find_tail(
+    pub fn find_tail(
         &self,
         copy: &StreamBackup,
         end: BackupEnd,
@@ -207,7 +207,7 @@ impl LinkedUpstream {
         self.entries.last_rejected_rollup > Some(position)
     }
 
-    pub(crate) fn last_sequence(&self) -> u64 {
+    pub fn last_sequence(&self) -> u64 {
         self.entries.last_sequence
     }
 }

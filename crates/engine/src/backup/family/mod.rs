@@ -24,9 +24,9 @@ use super::catch_up::FollowerHealth;
 use super::preservation::{Removal, UpstreamSnapshot};
 use lifeboat_model::internal::Sequences;
 
-pub(super) use link::{CopyLink, LinkedUpstream};
+pub use link::{CopyLink, LinkedUpstream};
 pub(super) use realignment::Realignment;
-pub(super) use tail::{BackupEnd, Tail};
+pub use tail::{BackupEnd, Tail};
 
 /// A snapshot of this size is always taken.
 const SMALL_SNAPSHOT: u64 = 1 << 30;
@@ -35,26 +35,26 @@ const MAX_SNAPSHOT_RATIO: u64 = 10;
 
 /// What a recovery does about the relatives of a stream, so that the plan of its restore leaves those alone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Family {
+pub struct Family {
     /// The copies in its account that the recovery deals with afterwards.
-    pub(super) later_copies: BTreeSet<String>,
+    pub later_copies: BTreeSet<String>,
     /// What the upstreams of a copy have, as far as the recovery has read them.
-    pub(super) upstreams: Vec<Arc<LinkedUpstream>>,
+    pub upstreams: Vec<Arc<LinkedUpstream>>,
     /// The keys of the upstreams to which the recovery fits a copy. It has fitted the backup of a missing copy already.
-    pub(super) fitted_upstreams: BTreeSet<String>,
+    pub fitted_upstreams: BTreeSet<String>,
     /// The jobs of the backup that a queue still had when the plan read it. If one is gone at the restore, a worker has finished it.
-    pub(super) surviving_jobs: Sequences,
+    pub surviving_jobs: Sequences,
     /// Set if the recovery has the system account.
-    pub(super) followers: Option<FollowerHealth>,
+    pub followers: Option<FollowerHealth>,
     /// Whether the stream has lost nothing, so that its backup is only an earlier snapshot.
-    pub(super) is_intact: bool,
+    pub is_intact: bool,
     /// What the plan of the recovery has shown, and the user allows.
-    pub(super) shown_removal: Removal,
+    pub shown_removal: Removal,
 }
 
 impl Family {
     /// Returns what the upstreams have, by their keys.
-    pub(super) fn upstream_snapshots(&self) -> BTreeMap<String, UpstreamSnapshot> {
+    pub fn upstream_snapshots(&self) -> BTreeMap<String, UpstreamSnapshot> {
         let upstreams = self.upstreams.iter();
         upstreams
             .map(|upstream| {
@@ -75,7 +75,7 @@ impl Family {
 
 /// Returns the size of the largest relative that is read for a stream. The repair of a few messages must not copy a huge stream to
 /// this machine.
-pub(super) fn snapshot_limit(stream_bytes: u64) -> u64 {
+pub fn snapshot_limit(stream_bytes: u64) -> u64 {
     let proportional = stream_bytes.saturating_mul(MAX_SNAPSHOT_RATIO);
     proportional.max(SMALL_SNAPSHOT)
 }

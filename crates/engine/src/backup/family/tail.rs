@@ -7,34 +7,34 @@ use super::entries::{CopiedEntry, CopyKind, UpstreamEntries};
 
 /// Where the backup of an upstream ends.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct BackupEnd {
-    pub(crate) sequence: u64,
-    pub(crate) time_ns: Option<i64>,
+pub struct BackupEnd {
+    pub sequence: u64,
+    pub time_ns: Option<i64>,
     /// A later backup answers for what the copy has taken after this time.
-    pub(crate) until_ns: i64,
+    pub until_ns: i64,
     /// Whether the running upstream has another history than the backup.
-    pub(crate) has_parted: bool,
+    pub has_parted: bool,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tail {
+pub struct Tail {
     /// The messages that the running upstream lacks, in the order of both sequences.
-    pub(crate) messages: Vec<TailMessage>,
+    pub messages: Vec<TailMessage>,
     /// The first sequence at which the running upstream has another history than the copy.
-    pub(crate) fork: Option<u64>,
+    pub fork: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct TailMessage {
+pub struct TailMessage {
     /// Its sequence in the copy.
-    pub(crate) sequence: u64,
+    pub sequence: u64,
     /// Its sequence in the upstream.
-    pub(crate) origin: u64,
+    pub origin: u64,
 }
 
 impl Tail {
     /// The `running` upstream has to be read after the copy, so that only an accident puts the copy ahead.
-    pub(super) fn find(
+    pub fn find(
         copied: &[CopiedEntry],
         kind: CopyKind,
         end: BackupEnd,

@@ -125,7 +125,7 @@ impl HistoryEnd {
 }
 
 /// Whether a stream has used sequences of its backup for other messages, or is going to.
-pub(in crate::backup) fn has_parted(backup: &StreamBackup, live: &StreamBackup) -> Result<bool> {
+pub fn has_parted(backup: &StreamBackup, live: &StreamBackup) -> Result<bool> {
     let (end, model) = (HistoryEnd::of(backup), StreamModel::replacing(None, false));
     let alignment = Alignment::find(Content::of(backup), end, Content::of(live), &model)?;
     Ok(alignment.has_parted || live.last_sequence() < end.last_sequence)

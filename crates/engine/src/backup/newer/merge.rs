@@ -31,7 +31,7 @@ use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_model::internal::effects::Meaning;
 
-pub(crate) struct Merge {
+pub struct Merge {
     request: MergeRequest,
     rules: Rules,
     saved_config: Map<String, Value>,
@@ -49,7 +49,7 @@ pub(crate) struct Merge {
 
 impl Merge {
     /// The newer messages wait in a nameless file in `scratch`.
-    pub(crate) async fn begin(
+    pub async fn begin(
         mut backup: StreamBackup,
         request: MergeRequest,
         scratch: &Path,
@@ -84,7 +84,7 @@ impl Merge {
 
     /// Adds the backup of a replaced stream. After killed replacements there are several, which come oldest first. Only the last one
     /// `is_running`.
-    pub(crate) async fn add(
+    pub async fn add(
         self,
         connection: &Connection,
         directory: &Path,
@@ -128,7 +128,7 @@ impl Merge {
         Ok(merge)
     }
 
-    pub(crate) async fn finish(mut self) -> Result<Merged> {
+    pub async fn finish(mut self) -> Result<Merged> {
         run_blocking(move || {
             let realignment = realign(
                 &mut self.backup,

@@ -28,7 +28,7 @@ mod request;
 mod selection;
 mod truncation;
 
-pub(super) use alignment::has_parted;
-pub(super) use merge::Merge;
-pub(super) use report::MergeReport;
-pub(super) use request::{MergeRequest, Merged};
+pub use alignment::has_parted;
+pub use merge::Merge;
+pub use report::MergeReport;
+pub use request::{MergeRequest, Merged};

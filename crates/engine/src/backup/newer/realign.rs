@@ -10,19 +10,19 @@ use lifeboat_archive::internal::{ConsumerState, Message, Supplement};
 use lifeboat_model::internal::{HeaderBlock, Sequences};
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RealignmentReport {
+pub struct RealignmentReport {
     /// Whether the copy does not fit its upstreams as it was.
-    pub(crate) is_needed: bool,
-    pub(crate) duplicates: u64,
-    pub(crate) copied_again: u64,
+    pub is_needed: bool,
+    pub duplicates: u64,
+    pub copied_again: u64,
     /// The sequences of those two kinds in the replaced stream. Its own copies have to give them up too.
-    pub(crate) withdrawn: Sequences,
+    pub withdrawn: Sequences,
     /// The messages of the backup that do not come back after all.
-    pub(crate) rejected: u64,
+    pub rejected: u64,
     /// The messages of a mirror that leave, although its upstream lacks them.
-    pub(crate) only_copies: u64,
+    pub only_copies: u64,
     /// Whether it copies messages again from an upstream in which it has yet to pass a rollup that it does not allow.
-    pub(crate) awaits_rejected_rollup: bool,
+    pub awaits_rejected_rollup: bool,
 }
 
 /// The backup from which the merge has begun ends at `saved_end`. The `placement` has the messages of the replaced stream.

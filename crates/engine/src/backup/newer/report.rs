@@ -10,30 +10,30 @@ use lifeboat_model::internal::effects::Meaning;
 use lifeboat_model::internal::{Sequences, count};
 
 #[derive(Debug, Default)]
-pub(crate) struct MergeReport {
+pub struct MergeReport {
     /// The messages that both the backup and the replaced stream have.
-    pub(crate) common: Sequences,
-    pub(super) meaning: Option<Meaning>,
+    pub common: Sequences,
+    pub meaning: Option<Meaning>,
     /// The messages that only the backup had.
-    pub(super) returned: u64,
-    pub(super) left_out: LeftOut,
+    pub returned: u64,
+    pub left_out: LeftOut,
     /// The messages that only the replaced stream had.
-    pub(super) newer: u64,
+    pub newer: u64,
     pub(super) renumbered_from: Option<u64>,
     /// Live messages that the stream had removed before the backup, and removes again.
-    pub(super) outdated: u64,
-    pub(super) copied_again: u64,
+    pub outdated: u64,
+    pub copied_again: u64,
     /// Live messages of a copy that it can neither keep nor copy again.
     pub(super) lost_copies: u64,
     /// The keys or objects that stay deleted.
-    pub(super) deleted: u64,
+    pub deleted: u64,
     pub(super) counters: CounterRepairs,
-    pub(super) consumers: ConsumerReport,
+    pub consumers: ConsumerReport,
 }
 
 /// The maps have the names of consumers.
 #[derive(Debug, Default)]
-pub(super) struct ConsumerReport {
+pub struct ConsumerReport {
     returned: Vec<String>,
     /// They have returned too, but servers manage them.
     serving_copies: Vec<String>,
@@ -104,33 +104,33 @@ impl MergeReport {
         names.any(|name| name == consumer)
     }
 
-    pub(crate) fn returned_messages(&self) -> u64 {
+    pub fn returned_messages(&self) -> u64 {
         self.returned
     }
 
     /// Whether the limits of the stream have removed messages of the backup.
-    pub(crate) fn has_evicted(&self) -> bool {
+    pub fn has_evicted(&self) -> bool {
         self.left_out.evicted + self.left_out.expired > 0
     }
 
-    pub(crate) fn returned_consumers(&self) -> &[String] {
+    pub fn returned_consumers(&self) -> &[String] {
         &self.consumers.returned
     }
 
     /// Returns the number of messages that a source has, and that the merged stream lacks without a limit of the backup as the reason.
-    pub(crate) fn missing_messages(&self) -> u64 {
+    pub fn missing_messages(&self) -> u64 {
         self.left_out.missing + self.lost_copies + self.consumers.unclaimed_jobs
     }
 
     /// Returns how many finished messages each consumer can receive again.
-    pub(crate) fn possible_repeats(&self) -> BTreeMap<String, u64> {
+    pub fn possible_repeats(&self) -> BTreeMap<String, u64> {
         let uncounted = self.consumers.without_count.iter();
         let mut repeats = self.consumers.possible_repeats.clone();
         repeats.extend(uncounted.map(|(name, messages)| (name.clone(), *messages)));
         repeats
     }
 
-    pub(crate) fn notes(&self) -> Vec<String> {
+    pub fn notes(&self) -> Vec<String> {
         let numbers = if self.meaning == Some(Meaning::Keys) {
             "revisions"
         } else {
@@ -171,7 +171,7 @@ impl MergeReport {
     }
 
     /// Returns what the stream lacks afterwards.
-    pub(crate) fn missing(&self) -> Vec<String> {
+    pub fn missing(&self) -> Vec<String> {
         let own = [
             about(self.left_out.missing, |messages| {
                 format!(

@@ -8,20 +8,20 @@ use crate::backup::family::Family;
 use crate::backup::stream_backup::StreamBackup;
 
 #[derive(Debug, Clone)]
-pub(crate) struct MergeRequest {
-    pub(crate) stream: String,
+pub struct MergeRequest {
+    pub stream: String,
     /// That of the restored stream.
-    pub(crate) config: Map<String, Value>,
+    pub config: Map<String, Value>,
     /// If set, the backup adds no message, and its consumer with this name replaces the live one.
-    pub(crate) only_consumer: Option<String>,
-    pub(crate) family: Family,
+    pub only_consumer: Option<String>,
+    pub family: Family,
 }
 
-pub(crate) struct Merged {
-    pub(crate) backup: StreamBackup,
+pub struct Merged {
+    pub backup: StreamBackup,
     /// One for each added stream.
-    pub(crate) reports: Vec<MergeReport>,
-    pub(crate) realignment: RealignmentReport,
+    pub reports: Vec<MergeReport>,
+    pub realignment: RealignmentReport,
 }
 
 impl MergeRequest {
@@ -32,7 +32,7 @@ impl MergeRequest {
 
 impl Merged {
     /// Returns the result for a stream that does not exist.
-    pub(crate) fn unchanged(backup: StreamBackup) -> Self {
+    pub fn unchanged(backup: StreamBackup) -> Self {
         Self {
             backup,
             reports: Vec::new(),

@@ -46,12 +46,12 @@ pub(super) struct Selection {
 
 /// The numbers of the messages of the backup that do not return.
 #[derive(Debug, Default, Clone, Copy)]
-pub(super) struct LeftOut {
+pub struct LeftOut {
     /// Newer messages would have evicted them from the full stream.
     pub(super) evicted: u64,
-    pub(super) expired: u64,
+    pub expired: u64,
     /// The saved settings would have kept them.
-    pub(super) missing: u64,
+    pub missing: u64,
 }
 
 /// Why a merge would take something from the running stream.

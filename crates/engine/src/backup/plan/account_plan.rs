@@ -16,10 +16,10 @@ use lifeboat_model::internal::finding::{Allowances, Findings};
 /// What a restore of an account would do.
 #[derive(Debug, Default)]
 pub struct AccountPlan {
-    pub(crate) directory: PathBuf,
+    pub directory: PathBuf,
     pub(crate) span: BackupSpan,
     /// The streams, with origins before their mirrors. The streams of a group are restored in parallel.
-    pub(crate) groups: Vec<Vec<PlannedStream>>,
+    pub groups: Vec<Vec<PlannedStream>>,
     /// Streams that cannot be restored, by name.
     pub not_restorable: BTreeMap<String, BackupError>,
     /// Limits of the account or its servers that the streams exceed together.
@@ -29,14 +29,14 @@ pub struct AccountPlan {
     /// The findings that belong to the plan of no stream, such as a stream that the backup lacks.
     pub findings: Findings,
     /// The findings that the user accepts.
-    pub(crate) allowances: Allowances,
+    pub allowances: Allowances,
 }
 
 /// A backup that was opened, and the plan for its restore.
 #[derive(Debug)]
-pub(crate) struct PlannedStream {
-    pub(crate) backup: StreamBackup,
-    pub(crate) plan: RestorePlan,
+pub struct PlannedStream {
+    pub backup: StreamBackup,
+    pub plan: RestorePlan,
 }
 
 impl AccountPlan {
@@ -105,7 +105,7 @@ impl AccountPlan {
     }
 
     /// Returns the backup of a stream that exists, and is kept.
-    pub(crate) fn kept(&self, stream: &str) -> Option<&StreamBackup> {
+    pub fn kept(&self, stream: &str) -> Option<&StreamBackup> {
         let mut planned = self.groups.iter().flatten();
         let found = planned.find(|planned| planned.plan.stream == stream);
         found
@@ -127,7 +127,7 @@ impl AccountPlan {
     }
 
     /// Moves some streams to a plan of their own.
-    pub(crate) fn take(&mut self, names: &BTreeSet<String>) -> Self {
+    pub fn take(&mut self, names: &BTreeSet<String>) -> Self {
         let groups = self.groups.iter_mut();
         let groups = groups.map(|group| {
             group

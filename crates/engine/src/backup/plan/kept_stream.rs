@@ -31,9 +31,9 @@ const MAX_FORECAST_BYTES: u64 = 256 << 20;
 const MERGED: &str = "it is merged with the replaced stream";
 
 /// A backup that was merged with the streams that it replaces, and the plan for its restore.
-pub(crate) struct MergedRestore {
-    pub(crate) backup: StreamBackup,
-    pub(crate) plan: RestorePlan,
+pub struct MergedRestore {
+    pub backup: StreamBackup,
+    pub plan: RestorePlan,
 }
 
 /// What a merge is expected to do.
@@ -227,7 +227,7 @@ impl RestorePlan {
 
     /// Merges the backup with the streams that killed replacements have saved, and with the one that was just `saved`. Returns
     /// `None` if there is no such stream, or the plan does not keep it.
-    pub(crate) async fn merge(
+    pub async fn merge(
         &self,
         connection: &Connection,
         backup: &StreamBackup,

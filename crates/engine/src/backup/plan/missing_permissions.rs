@@ -51,7 +51,7 @@ pub struct MissingPermissions {
 
 impl MissingPermissions {
     /// Returns `None` if nothing is denied.
-    pub(super) fn of(connection: &Connection, denied: BTreeSet<String>) -> Option<Self> {
+    pub fn of(connection: &Connection, denied: BTreeSet<String>) -> Option<Self> {
         let inboxes = connection.inbox_pattern();
         let mut publish = API_CALLS
             .map(|call| connection.permission_for(&connection.api_subject(call)))

@@ -61,7 +61,7 @@ pub fn plan_restore<'a>(
 }
 
 /// Makes the checks that the plan of an account makes for all of its streams together.
-pub(crate) async fn check_target(
+pub async fn check_target(
     target: &TargetAccount,
     backup: &StreamBackup,
     options: &RestoreOptions,

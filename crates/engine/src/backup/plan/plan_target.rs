@@ -19,7 +19,7 @@ const REQUIRED_LEVEL: &str = "_nats.req.level";
 
 impl ExistingStream {
     /// Describes an existing stream, and how its configuration differs from the planned one.
-    pub(crate) fn of(info: &StreamInfo, planned: &Map<String, Value>) -> Self {
+    pub fn of(info: &StreamInfo, planned: &Map<String, Value>) -> Self {
         let is_set = |value: &&Value| !value.is_null() && **value != "";
         let differs = |field: &&String| {
             let current = info.config.get(*field).filter(is_set);
@@ -49,7 +49,7 @@ impl RestorePlan {
     /// # Errors
     /// When no server responds for the stream. Its nodes may be down, so it must not be treated as missing and
     /// deleted later.
-    pub(crate) async fn check_name(
+    pub async fn check_name(
         &mut self,
         target: &TargetAccount,
         backup: &StreamBackup,
@@ -162,7 +162,7 @@ impl RestorePlan {
     }
 
     /// Finds the reasons for which servers would reject the stream.
-    pub(super) async fn check_servers(&mut self, target: &TargetAccount) {
+    pub async fn check_servers(&mut self, target: &TargetAccount) {
         let subjects = self.subjects();
         self.findings.add_all(
             topics::NOT_RESTORABLE,

@@ -12,17 +12,17 @@ use lifeboat_model::internal::finding::{Finding, topics};
 
 /// The inputs and the result of a merge.
 #[derive(Clone, Copy)]
-pub(crate) struct MergedStreams<'a> {
+pub struct MergedStreams<'a> {
     /// The directory in which the existing stream is saved.
-    pub(crate) saved: &'a Path,
-    pub(crate) backup: &'a StreamBackup,
-    pub(crate) merged: &'a StreamBackup,
-    pub(crate) upstreams: UpstreamState,
+    pub saved: &'a Path,
+    pub backup: &'a StreamBackup,
+    pub merged: &'a StreamBackup,
+    pub upstreams: UpstreamState,
 }
 
 impl RestorePlan {
     /// Call it on the plan of the merged backup.
-    pub(crate) async fn find_removal(
+    pub async fn find_removal(
         &self,
         connection: &Connection,
         streams: MergedStreams<'_>,

@@ -32,11 +32,11 @@ pub struct RestorePlan {
     /// Whether the upload of a killed replacement still reserves the name.
     pub(crate) frees_name: bool,
     /// What is kept of the existing stream.
-    pub(crate) newer: NewerPlan,
+    pub newer: NewerPlan,
     /// Whether the default limit of the servers applies to its consumers.
     pub(crate) has_default_consumer_limit: bool,
     /// The version of the oldest server that can get the stream, if the archive depends on it.
-    pub(crate) server: Option<Version>,
+    pub server: Option<Version>,
     /// Whether `first_seq` is set only after the restore, because servers 2.10 purge a stream that they load with it.
     pub(crate) delays_first_sequence: bool,
     /// Whether `max_age` is set only after the restore, because servers would remove messages that never expire.
@@ -44,9 +44,9 @@ pub struct RestorePlan {
     /// Whether the servers identify a stream by its creation time.
     pub(crate) has_identity: bool,
     /// How the stream gets past the storage limits of the target.
-    pub(crate) upload: UploadPlan,
+    pub upload: UploadPlan,
     /// The cluster in which a stream without a placement is created.
-    pub(crate) cluster: Option<String>,
+    pub cluster: Option<String>,
     /// Configuration of the restored stream.
     pub config: Map<String, Value>,
     /// Format of the archive that is sent.
@@ -56,7 +56,7 @@ pub struct RestorePlan {
     /// Consumers of the restored stream.
     pub consumers: Vec<Consumer>,
     /// Where the sources of the stream continue.
-    pub(crate) sources: SourceResumption,
+    pub sources: SourceResumption,
     /// Number of messages.
     pub messages: u64,
     /// Number of those messages that have expired.
@@ -68,9 +68,9 @@ pub struct RestorePlan {
     /// What prevents the restore, what it would harm, and what the restored stream would lack.
     pub findings: Findings,
     /// The findings that the user accepts.
-    pub(crate) allowances: Allowances,
+    pub allowances: Allowances,
     /// The subjects that the restore needs, and that its user may not publish to.
-    pub(crate) denied_subjects: BTreeSet<String>,
+    pub denied_subjects: BTreeSet<String>,
     pub(crate) waivers: Waivers,
     /// Whether it or one of its copies can skip or repeat messages.
     pub(crate) has_harm: bool,
@@ -79,7 +79,7 @@ pub struct RestorePlan {
     /// Whether its server is not clustered.
     pub(crate) is_on_standalone: bool,
     /// How far it has copied each upstream that it fits, by the key of that in its headers.
-    pub(crate) positions: BTreeMap<String, u64>,
+    pub positions: BTreeMap<String, u64>,
     /// Whether the existing stream is a copy that can have messages from after its backup.
     pub(crate) has_later_messages: bool,
     /// How far it is known to have the jobs of each queue that is not restored, by the key of that in its headers.
@@ -125,11 +125,11 @@ pub enum Action {
 
 /// What a restore keeps of the stream that it replaces.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct NewerPlan {
+pub struct NewerPlan {
     /// Whether the existing stream is merged with the backup.
     pub(crate) keeps_stream: bool,
     /// Where killed replacements have saved the stream, the oldest first.
-    pub(crate) saved_streams: Vec<PathBuf>,
+    pub saved_streams: Vec<PathBuf>,
     /// The last sequence of the existing stream, if the restored one continues after it.
     pub(crate) kept_end: u64,
     /// The settings of the existing stream, from which the plan has started.
@@ -137,13 +137,13 @@ pub(crate) struct NewerPlan {
     /// The planned settings, before the starts of sources were set.
     pub(crate) planned_config: Map<String, Value>,
     /// If set, the backup adds no message, and its consumer with this name replaces the live one.
-    pub(crate) only_consumer: Option<String>,
+    pub only_consumer: Option<String>,
     /// Set by a recovery.
-    pub(crate) family: Option<Family>,
+    pub family: Option<Family>,
     /// The sequences that the merge has taken from a copy, so that it gets their messages once.
-    pub(crate) withdrawn: Sequences,
+    pub withdrawn: Sequences,
     /// What the plan says that the merge takes from the existing stream.
-    pub(crate) shown_removal: Removal,
+    pub shown_removal: Removal,
     /// Whether the existing stream may be replaced only while it has no message.
     pub(crate) requires_empty: bool,
     /// What the result of the merge replaces.
@@ -152,7 +152,7 @@ pub(crate) struct NewerPlan {
 
 impl RestorePlan {
     /// Creates a plan for an empty stream.
-    pub(crate) fn new(stream: String, config: Map<String, Value>) -> Self {
+    pub fn new(stream: String, config: Map<String, Value>) -> Self {
         Self {
             stream,
             config,
@@ -292,11 +292,11 @@ impl RestorePlan {
         changed.any(|one| one == "sources" || one == "mirror")
     }
 
-    pub(crate) fn settings(&self) -> StreamConfig<'_> {
+    pub fn settings(&self) -> StreamConfig<'_> {
         StreamConfig::of(&self.config)
     }
 
-    pub(crate) fn subjects(&self) -> Vec<&str> {
+    pub fn subjects(&self) -> Vec<&str> {
         self.settings().subjects().collect()
     }
 
@@ -321,7 +321,7 @@ impl RestorePlan {
         !matches!(self.action, Action::Skip | Action::VerifyExisting)
     }
 
-    pub(crate) fn rules(&self) -> RemovalRules {
+    pub fn rules(&self) -> RemovalRules {
         RemovalRules::of(&self.config)
     }
 

@@ -23,7 +23,7 @@ impl RestorePlan {
     /// A source that has stayed up counts the deliveries of its consumer. If it has had 30, and the restored consumer counts
     /// from 1, the source discards 30 new messages and then acknowledges them (measured on 2.15.1). The source can be in a domain
     /// that the plan does not see, so all such consumers get a subject without a subscriber.
-    pub(super) fn detach_sources(&mut self) {
+    pub fn detach_sources(&mut self) {
         let mut has_changed = false;
         for consumer in self
             .consumers

@@ -27,10 +27,10 @@ const COPIED_ROLLUPS_SINCE_LEVEL: u64 = 4;
 /// The state of an account before a restore.
 #[derive(Debug)]
 pub struct TargetAccount {
-    pub(crate) connection: Connection,
-    pub(crate) streams: StreamListing,
-    pub(crate) totals: AccountTotals,
-    pub(super) origin: Origin,
+    pub connection: Connection,
+    pub streams: StreamListing,
+    pub totals: AccountTotals,
+    pub origin: Origin,
     loading: AccountLoading,
     subjects: SubjectIndex,
     /// The placements that were checked, with the reason if the cluster rejects them.
@@ -57,7 +57,7 @@ impl TargetAccount {
     }
 
     /// Fetches an account that a restore has used already. A server that has stalled since then does not fail this request.
-    pub(crate) async fn fetch_again(connection: &Connection) -> Result<Self> {
+    pub async fn fetch_again(connection: &Connection) -> Result<Self> {
         Self::fetch_after(connection, AccountLoading::Complete).await
     }
 
@@ -97,19 +97,19 @@ impl TargetAccount {
         })
     }
 
-    pub(crate) fn stream(&self, name: &str) -> Option<&StreamInfo> {
+    pub fn stream(&self, name: &str) -> Option<&StreamInfo> {
         let infos = &self.streams.infos;
         let found = infos.binary_search_by(|info| info.name().cmp(name));
         infos.get(found.ok()?)
     }
 
     /// Whether copies on these servers get past a rollup only if they allow rollups.
-    pub(crate) fn stops_copies_at_rollups(&self) -> bool {
+    pub fn stops_copies_at_rollups(&self) -> bool {
         self.totals.api.level < COPIED_ROLLUPS_SINCE_LEVEL
     }
 
     /// Whether sources notice a restored upstream on these servers.
-    pub(crate) fn restarts_sources(&self) -> bool {
+    pub fn restarts_sources(&self) -> bool {
         self.totals.api.level >= IDENTITIES_SINCE_LEVEL
     }
 
@@ -139,7 +139,7 @@ impl TargetAccount {
     }
 
     /// Returns the oldest version among the servers that can get a stream with this configuration, if it is known.
-    pub(super) async fn version(&self, config: &Map<String, Value>) -> Option<Version> {
+    pub async fn version(&self, config: &Map<String, Value>) -> Option<Version> {
         let placement = config.get("placement");
         let cluster = placement.and_then(|placement| placement["cluster"].as_str());
         let cluster = cluster.filter(|cluster| !cluster.is_empty());
@@ -148,7 +148,7 @@ impl TargetAccount {
     }
 
     /// Returns the servers of a cluster, or else of the domain.
-    pub(super) async fn servers_in(&self, cluster: Option<&str>) -> Vec<&Server> {
+    pub async fn servers_in(&self, cluster: Option<&str>) -> Vec<&Server> {
         let servers = self
             .servers
             .get_or_init(|| self.connection.storage_servers());
@@ -161,7 +161,7 @@ impl TargetAccount {
     }
 
     /// Describes the streams whose subjects overlap with those of `stream`.
-    pub(super) fn overlaps(&self, stream: &str, subjects: &[&str]) -> Vec<String> {
+    pub fn overlaps(&self, stream: &str, subjects: &[&str]) -> Vec<String> {
         let placeholder = placeholder_of(stream);
         let mut overlaps = BTreeMap::<&str, (&str, u64)>::new();
         for subject in subjects {

@@ -55,7 +55,7 @@ impl UploadForm {
 
 /// When a stream is sent among the others of its account. A lower number is earlier.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum UploadOrder {
+pub enum UploadOrder {
     #[default]
     Any,
     /// Each stream keeps some room, so the large ones come first.
@@ -66,9 +66,9 @@ pub(crate) enum UploadOrder {
 
 /// How a stream gets past the storage limits of its target.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct UploadPlan {
+pub struct UploadPlan {
     pub(crate) form: UploadForm,
-    pub(crate) order: UploadOrder,
+    pub order: UploadOrder,
     /// Whether the account rejects streams without `max_bytes`.
     pub(crate) requires_max_bytes: bool,
     /// The room that its smallest form needs, if the target lacks even that.

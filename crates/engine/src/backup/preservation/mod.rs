@@ -31,23 +31,24 @@ use pairing::Pairing;
 use record::Record;
 use upstreams::Links;
 
-pub(crate) use removal::Removal;
-pub(crate) use upstreams::{UpstreamSnapshot, UpstreamState};
+pub use removal::Removal;
+pub(crate) use upstreams::UpstreamSnapshot;
+pub use upstreams::UpstreamState;
 
 /// A planned replacement of a running stream.
-pub(crate) struct Replacement {
+pub struct Replacement {
     /// The stream that is deleted.
-    pub(crate) running: StreamBackup,
+    pub running: StreamBackup,
     /// The backup that the repair began with.
-    pub(crate) backup: StreamBackup,
+    pub backup: StreamBackup,
     /// The messages that are uploaded.
-    pub(crate) merged: StreamBackup,
-    pub(crate) config: Map<String, Value>,
-    pub(crate) consumers: Vec<Consumer>,
+    pub merged: StreamBackup,
+    pub config: Map<String, Value>,
+    pub consumers: Vec<Consumer>,
     /// The consumer that the user has asked to replace.
-    pub(crate) replaced_consumer: Option<String>,
+    pub replaced_consumer: Option<String>,
     /// By the key with which headers name the upstream. What they lack is read from the servers.
-    pub(crate) upstreams: BTreeMap<String, UpstreamSnapshot>,
+    pub upstreams: BTreeMap<String, UpstreamSnapshot>,
 }
 
 /// What the archives show.
@@ -60,7 +61,7 @@ struct Comparison {
 
 impl Replacement {
     /// Returns what the replacement takes from the running stream.
-    pub(crate) async fn find_removal(
+    pub async fn find_removal(
         self,
         connection: &Connection,
         upstreams: UpstreamState,

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use lifeboat_model::internal::{count, list_names};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Removal {
+pub struct Removal {
     /// The messages that the replacement neither has nor gets.
-    pub(crate) messages: u64,
+    pub messages: u64,
     /// For each consumer that moves forward or leaves, the unfinished messages that it no longer receives.
-    pub(crate) skipped: BTreeMap<String, u64>,
+    pub skipped: BTreeMap<String, u64>,
 }
 
 impl Removal {
@@ -21,7 +21,7 @@ impl Removal {
     }
 
     /// Returns `None` if it takes nothing.
-    pub(crate) fn describe(&self) -> Option<String> {
+    pub fn describe(&self) -> Option<String> {
         let mut parts = Vec::new();
         if self.messages > 0 {
             let messages = count(self.messages, "message");

@@ -20,7 +20,7 @@ const MAX_SEARCHED: u64 = 100_000;
 
 /// Whether the running upstreams are those from which the replacement will copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum UpstreamState {
+pub enum UpstreamState {
     Final,
     /// The same command can restore them first, which moves their messages ahead. Only a forecast may assume that.
     MayBeRestored,
@@ -28,10 +28,10 @@ pub(crate) enum UpstreamState {
 
 /// An upstream as its own repair leaves it.
 #[derive(Debug, Clone)]
-pub(crate) struct UpstreamSnapshot {
-    pub(crate) content: StreamBackup,
+pub struct UpstreamSnapshot {
+    pub content: StreamBackup,
     /// The sequences whose messages it has given up, because it has or gets them at other ones.
-    pub(crate) withdrawn: Sequences,
+    pub withdrawn: Sequences,
 }
 
 /// The mirror or the sources of the replacement.

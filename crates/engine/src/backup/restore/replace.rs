@@ -34,10 +34,10 @@ use lifeboat_client::internal::{absolute, option_words};
 const MAX_ATTEMPTS: u32 = 5;
 
 /// What a restore has done.
-pub(super) struct Execution {
-    pub(super) comparison: Comparison,
+pub struct Execution {
+    pub comparison: Comparison,
     /// Where the replaced stream is saved.
-    pub(super) replaced_backup: Option<PathBuf>,
+    pub replaced_backup: Option<PathBuf>,
     /// The plan with the newer messages that were kept.
     pub(super) changed_plan: Option<RestorePlan>,
 }
@@ -58,7 +58,7 @@ enum Occupant {
 impl RestoreJob<'_> {
     /// Replaces a stream. Afterwards either the backup or the old stream is in service. If neither worked, the
     /// error contains the command that restores the old stream.
-    pub(super) async fn replace(&self) -> Result<Execution> {
+    pub async fn replace(&self) -> Result<Execution> {
         let stream = &self.plan.stream;
         // This may take long, so it happens while clients can still publish.
         let source = self.run(UploadSource::prepare(self)).await?;

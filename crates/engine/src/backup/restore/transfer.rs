@@ -23,11 +23,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 impl RestoreJob<'_> {
     /// Sends the archive with several chunks in flight.
-    pub(super) async fn send(
-        &self,
-        source: UploadSource,
-        transfer: &mut RestoreTransfer,
-    ) -> Result<()> {
+    pub async fn send(&self, source: UploadSource, transfer: &mut RestoreTransfer) -> Result<()> {
         let (stream, progress) = (&self.plan.stream, self.progress);
         let failed = |error| restore_error(stream, "sending", error);
         progress.phase("sending", source.total);
@@ -76,7 +72,7 @@ impl RestoreJob<'_> {
     }
 
     /// Ends the upload. Returns the stream as the server has loaded it.
-    pub(super) async fn load(&self, transfer: &mut RestoreTransfer) -> Result<StreamInfo> {
+    pub async fn load(&self, transfer: &mut RestoreTransfer) -> Result<StreamInfo> {
         let (stream, progress) = (&self.plan.stream, self.progress);
         let failed = |error| restore_error(stream, "sending", error);
         let mut loaded = pin!(transfer.finish());

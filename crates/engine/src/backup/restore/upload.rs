@@ -47,7 +47,7 @@ struct Upload<'a> {
 impl RestoreJob<'_> {
     /// Restores the stream to a free name and compares it with the backup. With a guard, the stream gets its
     /// subjects after the comparison. If the target has less room than the plan expected, makes room and tries again.
-    pub(super) async fn upload(
+    pub async fn upload(
         &self,
         source: UploadSource,
         guard: Option<&SubjectGuard<'_>>,
@@ -280,7 +280,7 @@ impl RestoreJob<'_> {
     }
 
     /// Whether the stream is a mirror or has sources.
-    pub(crate) fn is_copy(&self) -> bool {
+    pub fn is_copy(&self) -> bool {
         self.plan.settings().is_copy()
     }
 

@@ -21,10 +21,10 @@ use lifeboat_archive::internal::offline::{RewriteOptions, RewriteSource};
 const CHUNKS_AHEAD: usize = 8;
 
 /// The data of a restore, and what its request contains.
-pub(super) struct UploadSource {
-    pub(crate) state: Value,
+pub struct UploadSource {
+    pub state: Value,
     /// The size of the data in bytes, if known.
-    pub(crate) total: Option<u64>,
+    pub total: Option<u64>,
     data: Data,
 }
 
@@ -36,16 +36,16 @@ enum Data {
     Paced(Box<RewriteSource>),
 }
 
-pub(super) struct Chunk {
-    pub(super) bytes: Bytes,
+pub struct Chunk {
+    pub bytes: Bytes,
     /// The number of frames that end in it, if the archive is written again.
     pub(super) frames: u64,
 }
 
 /// The most that the next chunks may have.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ChunkLimit {
-    pub(super) bytes: usize,
+pub struct ChunkLimit {
+    pub bytes: usize,
     /// It applies only to a paced archive.
     pub(super) frames: u64,
 }
@@ -93,7 +93,7 @@ impl UploadSource {
     }
 
     /// Starts to produce chunks. Each chunk keeps to the `limit` of that moment.
-    pub(super) fn start(self, limit: Arc<Mutex<ChunkLimit>>) -> Receiver<io::Result<Chunk>> {
+    pub fn start(self, limit: Arc<Mutex<ChunkLimit>>) -> Receiver<io::Result<Chunk>> {
         let (send, chunks) = mpsc::channel(CHUNKS_AHEAD);
         let mut output = ChunkWriter {
             send: send.clone(),

@@ -13,7 +13,7 @@ use crate::backup::subject_guard::SubjectGuard;
 
 impl RestoreJob<'_> {
     /// Compares the restored stream with the backup and gives it its planned configuration.
-    pub(super) async fn verify(&self, guard: Option<&SubjectGuard<'_>>) -> Result<Comparison> {
+    pub async fn verify(&self, guard: Option<&SubjectGuard<'_>>) -> Result<Comparison> {
         let (stream, restored_at) = (&self.plan.stream, Instant::now());
         let publishers = guard.map_or(Publishers::Admitted, |_| Publishers::Blocked);
         let comparison = self.compare_replicas(publishers).await;

@@ -139,7 +139,7 @@ fn is_rejected(failure: &BackupError) -> bool {
 
 impl RestoreJob<'_> {
     /// Restores the saved stream to its free name. Returns how it differs from what it was, in sentences.
-    pub(super) async fn put_back(
+    pub async fn put_back(
         &self,
         directory: &Path,
         guard: &SubjectGuard<'_>,

@@ -44,10 +44,10 @@ pub async fn back_up_account(
 
 /// An account to back up.
 pub struct AccountJob<'a> {
-    pub(super) connection: Connection,
-    pub(super) directory: &'a Path,
-    pub(super) options: &'a AccountOptions,
-    pub(super) progress: &'a dyn AccountProgress,
+    pub connection: Connection,
+    pub directory: &'a Path,
+    pub options: &'a AccountOptions,
+    pub progress: &'a dyn AccountProgress,
 }
 
 impl<'a> AccountJob<'a> {

@@ -56,7 +56,7 @@ pub fn back_up_stream<'a>(
 }
 
 /// Saves a stream before its replacement. Returns what the backup lacks, unless the stream may be deleted.
-pub(crate) fn back_up_replaced<'a>(
+pub fn back_up_replaced<'a>(
     connection: &'a Connection,
     stream: &'a str,
     target: &'a Path,
@@ -88,7 +88,7 @@ impl Default for KeepNewer {
 }
 
 /// Saves a stream to a scratch directory, and opens that without reading it again.
-pub(crate) fn take_snapshot<'a>(
+pub fn take_snapshot<'a>(
     connection: &'a Connection,
     stream: &'a str,
     target: &'a Path,

@@ -22,24 +22,24 @@ const MAX_COUNTED: u64 = 1000;
 const EDIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of a stream before its backup.
-pub(super) struct SourceState {
+pub struct SourceState {
     /// The message counts and sequences, as the server sent them.
-    pub(super) state: Value,
-    pub(super) info: StreamInfo,
-    pub(super) consumers: ConsumerList,
+    pub state: Value,
+    pub info: StreamInfo,
+    pub consumers: ConsumerList,
     /// The number of further consumers, whose names only a meta leader could tell.
     pub(super) unnamed_consumers: usize,
     /// The consumers whose positions are from the start of the backup of their account.
     consumers_set_back: BTreeSet<String>,
     /// The version of the server that leads the stream.
-    pub(super) server: Option<Version>,
-    pub(super) origin: Origin,
+    pub server: Option<Version>,
+    pub origin: Origin,
     /// The time of that server.
     pub(super) read_at_ns: Option<i64>,
 }
 
 impl SourceState {
-    pub(crate) async fn fetch(connection: &Connection, stream: &str) -> Result<Self> {
+    pub async fn fetch(connection: &Connection, stream: &str) -> Result<Self> {
         Self::fetch_with(connection, stream, None).await
     }
 
@@ -71,7 +71,7 @@ impl SourceState {
     }
 
     /// Completes a response to `STREAM.INFO`, apart from the version of its server. The consumers are requested unless `earlier` has as many as it counts.
-    pub(super) async fn of(
+    pub async fn of(
         connection: &Connection,
         stream: &str,
         response: &Value,
@@ -147,7 +147,7 @@ impl SourceState {
     }
 
     /// Whether the stream has memory storage. Servers up to 2.14 create no snapshots of such streams.
-    pub(crate) fn is_in_memory(&self) -> bool {
+    pub fn is_in_memory(&self) -> bool {
         self.info.settings().is_in_memory()
     }
 }

@@ -5,40 +5,37 @@ use lifeboat_archive::internal::{Archive, Message, MessageTotals, Result};
 use lifeboat_model::internal::Sequences;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Content<'a> {
-    pub(crate) archive: &'a Archive,
-    pub(crate) messages: &'a Sequences,
+pub struct Content<'a> {
+    pub archive: &'a Archive,
+    pub messages: &'a Sequences,
 }
 
 impl<'a> Content<'a> {
-    pub(crate) fn of(backup: &'a StreamBackup) -> Self {
+    pub fn of(backup: &'a StreamBackup) -> Self {
         Self {
             archive: &backup.archive,
             messages: &backup.scan.live,
         }
     }
 
-    pub(crate) fn only(self, messages: &'a Sequences) -> Self {
+    pub fn only(self, messages: &'a Sequences) -> Self {
         Self { messages, ..self }
     }
 
-    pub(crate) fn totals(self) -> Result<MessageTotals> {
+    pub fn totals(self) -> Result<MessageTotals> {
         let mut totals = MessageTotals::default();
         self.for_each(|message| totals.add(message))?;
         Ok(totals)
     }
 
-    pub(crate) fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
+    pub fn for_each(self, mut visit: impl FnMut(&Message<'_>)) -> Result<()> {
         self.try_for_each(|message| {
             visit(message);
             Ok(())
         })
     }
 
-    pub(crate) fn try_for_each(
-        self,
-        mut visit: impl FnMut(&Message<'_>) -> Result<()>,
-    ) -> Result<()> {
+    pub fn try_for_each(self, mut visit: impl FnMut(&Message<'_>) -> Result<()>) -> Result<()> {
         if self.messages.is_empty() {
             return Ok(());
         }
@@ -48,7 +45,7 @@ impl<'a> Content<'a> {
 }
 
 /// Returns the sequences up to `last`.
-pub(crate) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
+pub fn up_to(sequences: &Sequences, last: u64) -> Sequences {
     let mut part = sequences.clone();
     if let Some(next) = last.checked_add(1) {
         part.remove_range(next..);
@@ -57,7 +54,7 @@ pub(crate) fn up_to(sequences: &Sequences, last: u64) -> Sequences {
 }
 
 /// Returns the sequences above `last`.
-pub(crate) fn after(sequences: &Sequences, last: u64) -> Sequences {
+pub fn after(sequences: &Sequences, last: u64) -> Sequences {
     let mut part = sequences.clone();
     part.remove_range(..=last);
     part

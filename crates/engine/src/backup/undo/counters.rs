@@ -10,8 +10,8 @@ use lifeboat_model::internal::effects::{CounterHistory, CounterLoss, LostTotal, 
 use lifeboat_model::internal::{HeaderBlock, count, parse_time_ns};
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct CounterMessage {
-    pub(crate) sequence: u64,
+pub struct CounterMessage {
+    pub sequence: u64,
     original_ns: i64,
     /// Whether an earlier repair has added it.
     is_carry: bool,
@@ -21,11 +21,11 @@ pub(crate) struct CounterMessage {
 
 /// The increment that adds a saved total to a counter.
 #[derive(Debug, Clone)]
-pub(crate) struct Carry {
-    pub(crate) subject: Vec<u8>,
+pub struct Carry {
+    pub subject: Vec<u8>,
     amount: i128,
     /// The total afterwards.
-    pub(crate) total: i128,
+    pub total: i128,
     /// The time of the last saved message.
     saved_ns: i64,
     /// Whether the counter has changed since its loss. If not, the saved message alone would repair it.
@@ -34,7 +34,7 @@ pub(crate) struct Carry {
 
 /// The counters of a backup, with the messages that the running stream has of them.
 #[derive(Debug, Default)]
-pub(crate) struct CounterLedger(BTreeMap<Vec<u8>, Counter>);
+pub struct CounterLedger(BTreeMap<Vec<u8>, Counter>);
 
 #[derive(Debug)]
 struct Counter {
@@ -48,16 +48,16 @@ struct Counter {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct CounterRepairs {
-    pub(crate) carries: Vec<Carry>,
+pub struct CounterRepairs {
+    pub carries: Vec<Carry>,
     /// The number of counters that lack nothing.
-    pub(crate) whole: u64,
+    pub whole: u64,
     /// The counters of which it is unknown whether they lack their saved totals.
     unknown: Vec<String>,
 }
 
 /// Whether a stream was created after its backup. It can also have been restored since.
-pub(crate) fn is_new_stream(backup: &StreamBackup, created: Option<&str>) -> bool {
+pub fn is_new_stream(backup: &StreamBackup, created: Option<&str>) -> bool {
     let manifest = backup.files.manifest.as_ref();
     let saved = manifest.and_then(|manifest| manifest.stream_created.as_deref());
     let created_ns = created.and_then(parse_time_ns);
@@ -65,7 +65,7 @@ pub(crate) fn is_new_stream(backup: &StreamBackup, created: Option<&str>) -> boo
 }
 
 impl CounterMessage {
-    pub(crate) fn of(message: &Message<'_>) -> Self {
+    pub fn of(message: &Message<'_>) -> Self {
         let original_ns = original_time_ns(message);
         Self {
             sequence: message.sequence,
@@ -92,7 +92,7 @@ impl CounterMessage {
 
 impl Carry {
     /// Its mark keeps a repeated repair from adding the total twice.
-    pub(crate) fn headers(&self) -> HeaderBlock {
+    pub fn headers(&self) -> HeaderBlock {
         let increment = HeaderBlock::default().with_increment(self.amount);
         marked(increment, self.saved_ns)
     }
@@ -100,7 +100,7 @@ impl Carry {
 
 impl CounterLedger {
     /// Takes the messages of the backup in their order, before all live ones.
-    pub(crate) fn add_saved(&mut self, subject: &[u8], message: CounterMessage) {
+    pub fn add_saved(&mut self, subject: &[u8], message: CounterMessage) {
         let counter = Counter {
             saved: message,
             last_earlier: None,
@@ -112,7 +112,7 @@ impl CounterLedger {
         self.0.insert(subject.to_vec(), counter);
     }
 
-    pub(crate) fn add_live(&mut self, subject: &[u8], message: CounterMessage) {
+    pub fn add_live(&mut self, subject: &[u8], message: CounterMessage) {
         let Some(counter) = self.0.get_mut(subject) else {
             return;
         };
@@ -131,7 +131,7 @@ impl CounterLedger {
     }
 
     /// `loss_of` says why the stream lacks a saved message.
-    pub(crate) fn repairs(self, loss_of: impl Fn(CounterMessage) -> CounterLoss) -> CounterRepairs {
+    pub fn repairs(self, loss_of: impl Fn(CounterMessage) -> CounterLoss) -> CounterRepairs {
         let mut repairs = CounterRepairs::default();
         for (subject, counter) in self.0 {
             if counter.has_saved_total {
@@ -192,11 +192,11 @@ impl Counter {
 }
 
 impl CounterRepairs {
-    pub(crate) fn has_unknown(&self) -> bool {
+    pub fn has_unknown(&self) -> bool {
         !self.unknown.is_empty()
     }
 
-    pub(crate) fn describe_carries(&self) -> Option<String> {
+    pub fn describe_carries(&self) -> Option<String> {
         let totals = self.carries.iter().map(|carry| {
             let subject = String::from_utf8_lossy(&carry.subject);
             format!("{subject} {:+} = {}", carry.amount, carry.total)
@@ -210,7 +210,7 @@ impl CounterRepairs {
         })
     }
 
-    pub(crate) fn describe_unknown(&self) -> Option<String> {
+    pub fn describe_unknown(&self) -> Option<String> {
         (!self.unknown.is_empty()).then(|| {
             format!(
                 "it is unknown whether {} began again at 0 since the backup, so the current totals stay; \

@@ -9,10 +9,10 @@ use lifeboat_model::internal::{Sequences, SubjectTree, filter_patterns};
 const EVERYTHING: &str = ">";
 
 /// The messages of each distinct filter.
-pub(crate) struct Matches(BTreeMap<String, Sequences>);
+pub struct Matches(BTreeMap<String, Sequences>);
 
 impl Matches {
-    pub(crate) fn read<'a>(
+    pub fn read<'a>(
         stream: Content<'_>,
         consumers: impl Iterator<Item = &'a Consumer>,
     ) -> Result<Self> {
@@ -38,7 +38,7 @@ impl Matches {
         Ok(Self(matches.chain([all]).collect()))
     }
 
-    pub(crate) fn of(&self, consumer: &Consumer) -> Sequences {
+    pub fn of(&self, consumer: &Consumer) -> Sequences {
         let filters = filter_patterns(&consumer.config);
         let matches = filters
             .iter()

@@ -9,17 +9,17 @@ use lifeboat_model::internal::{HeaderBlock, exact_header};
 /// A message that is published again gets a new time. This header has the first one, in nanoseconds since 1970.
 const ORIGINAL_TIME_HEADER: &str = "Lifeboat-Original-Time";
 /// What that header adds to a message that had no headers.
-pub(crate) const MAX_MARK_BYTES: u64 = 57;
+pub const MAX_MARK_BYTES: u64 = 57;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct MessageId {
-    pub(crate) time_ns: i64,
+pub struct MessageId {
+    pub time_ns: i64,
     /// A coarse clock can give several messages the same time.
-    pub(crate) content: u64,
+    pub content: u64,
 }
 
 impl MessageId {
-    pub(crate) fn of(message: &Message<'_>) -> Self {
+    pub fn of(message: &Message<'_>) -> Self {
         Self {
             time_ns: original_time_ns(message),
             content: content_digest(message),
@@ -27,7 +27,7 @@ impl MessageId {
     }
 }
 
-pub(crate) fn original_time_ns(message: &Message<'_>) -> i64 {
+pub fn original_time_ns(message: &Message<'_>) -> i64 {
     let stated = exact_header(message.headers, ORIGINAL_TIME_HEADER);
     stated
         .and_then(|value| str::from_utf8(value).ok()?.parse().ok())
@@ -35,11 +35,11 @@ pub(crate) fn original_time_ns(message: &Message<'_>) -> i64 {
 }
 
 /// Adds the header by which a later run recognizes the message.
-pub(crate) fn marked(headers: HeaderBlock, original_time_ns: i64) -> HeaderBlock {
+pub fn marked(headers: HeaderBlock, original_time_ns: i64) -> HeaderBlock {
     headers.with(ORIGINAL_TIME_HEADER, original_time_ns)
 }
 
-pub(crate) fn digest(content: impl Hash) -> u64 {
+pub fn digest(content: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     content.hash(&mut hasher);
     hasher.finish()

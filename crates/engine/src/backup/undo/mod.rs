@@ -9,6 +9,12 @@ pub(super) mod survivors;
 pub(super) mod values;
 mod wording;
 
-pub(super) use counters::{Carry, CounterLedger, CounterMessage, CounterRepairs, is_new_stream};
-pub(super) use identity::{MAX_MARK_BYTES, MessageId, digest, marked, original_time_ns};
-pub(super) use wording::{describe_changes, first_of, model_of, refusal};
+pub use content::{Content, after, up_to};
+pub(super) use counters::CounterRepairs;
+pub use counters::{Carry, CounterLedger, CounterMessage, is_new_stream};
+pub use filters::Matches;
+pub use identity::{MAX_MARK_BYTES, MessageId, digest, marked, original_time_ns};
+pub use survivors::{Arrivals, Group};
+pub use values::find_fragments;
+pub(super) use wording::first_of;
+pub use wording::{describe_changes, model_of, refusal};

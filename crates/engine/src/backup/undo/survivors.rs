@@ -9,17 +9,17 @@ use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::effects::{Amount, Replaced, Replay, Rollup, StreamModel};
 
 /// Messages that arrive at a stream, group after group.
-pub(crate) struct Arrivals<'a> {
-    pub(crate) groups: Vec<Group<'a>>,
+pub struct Arrivals<'a> {
+    pub groups: Vec<Group<'a>>,
     /// The subjects that can lose a message, as digests. Not set if all can.
-    pub(crate) subjects: Option<&'a HashSet<u64>>,
+    pub subjects: Option<&'a HashSet<u64>>,
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Group<'a> {
-    pub(crate) content: Content<'a>,
+pub struct Group<'a> {
+    pub content: Content<'a>,
     /// It is added to their sequences, which keeps the messages of two archives apart.
-    pub(crate) offset: u64,
+    pub offset: u64,
 }
 
 /// The messages that a stream evicts because it is full.
@@ -70,7 +70,7 @@ impl Group<'_> {
 
 impl Arrivals<'_> {
     /// Returns the messages that the stream has in the end.
-    pub(crate) fn survivors(&self, model: &StreamModel) -> Result<Sequences> {
+    pub fn survivors(&self, model: &StreamModel) -> Result<Sequences> {
         let all = (self.groups.iter()).fold(Sequences::new(), |all, group| all | group.sequences());
         let remaining = self.replaced(model)?.remaining(&all);
         if model.rejects_when_full() {
@@ -80,7 +80,7 @@ impl Arrivals<'_> {
         Ok(remaining - eviction.messages)
     }
 
-    pub(crate) fn replaced(&self, model: &StreamModel) -> Result<Replaced> {
+    pub fn replaced(&self, model: &StreamModel) -> Result<Replaced> {
         let mut replay = Replay::new(model);
         for group in self.groups.iter().filter(|_| model.replaces_messages()) {
             group.for_each(|message| {

@@ -12,7 +12,7 @@ use lifeboat_model::internal::{Sequences, is_deletion};
 ///
 /// An object that was renamed since the backup stays under its new name only. With both names, deleting one would purge the chunks
 /// of the other.
-pub(crate) fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result<Sequences> {
+pub fn find_fragments(store: Content<'_>, optional: &Sequences) -> Result<Sequences> {
     let mut chunks = HashMap::<Vec<u8>, Sequences>::new();
     let mut metas = Vec::new();
     store.for_each(|message| {

@@ -11,7 +11,7 @@ use lifeboat_model::internal::{Change, list_first};
 /// The most items that a sentence names.
 const MAX_NAMED: usize = 10;
 
-pub(crate) fn refusal(stream: &str, reason: impl Display) -> BackupError {
+pub fn refusal(stream: &str, reason: impl Display) -> BackupError {
     BackupError::NotRestorable {
         stream: stream.to_owned(),
         reasons: reason.to_string(),
@@ -19,7 +19,7 @@ pub(crate) fn refusal(stream: &str, reason: impl Display) -> BackupError {
 }
 
 /// Returns the model of a stream, or refuses a stream with a setting that can remove messages in an unknown way.
-pub(crate) fn model_of(stream: &str, config: &Map<String, Value>) -> Result<StreamModel> {
+pub fn model_of(stream: &str, config: &Map<String, Value>) -> Result<StreamModel> {
     StreamModel::of(config).map_err(|unknown| {
         let reason = format_args!("{unknown}, so old messages could push out current ones");
         refusal(stream, reason)
@@ -32,7 +32,7 @@ pub(crate) fn first_of(items: Vec<String>) -> String {
 }
 
 /// Lists settings with their live and their saved values.
-pub(crate) fn describe_changes(changes: &[Change]) -> String {
+pub fn describe_changes(changes: &[Change]) -> String {
     let value = |value: &Value| {
         if value.is_null() {
             String::from("the default")

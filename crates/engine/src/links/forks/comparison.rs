@@ -22,9 +22,9 @@ const MAX_SEARCHED: u64 = 16;
 
 type Found = Result<Option<Fork>, RequestError>;
 
-pub(crate) struct Readable<'a> {
-    pub(crate) login: Connection,
-    pub(crate) info: &'a StreamInfo,
+pub struct Readable<'a> {
+    pub login: Connection,
+    pub info: &'a StreamInfo,
 }
 
 impl Readable<'_> {
@@ -55,7 +55,7 @@ struct Sourced {
     fit: Fit,
 }
 
-pub(crate) struct ForkSearch<'a> {
+pub struct ForkSearch<'a> {
     copy: Readable<'a>,
     upstream: Readable<'a>,
     /// How the headers of a source name the upstream.
@@ -93,7 +93,7 @@ fn search_in([searched, other]: [&StreamState; 2], [first, last]: [u64; 2]) -> S
 impl<'a> ForkSearch<'a> {
     /// Compares the anchors. It takes the sequences at which the upstream can have begun another history, and the times at
     /// which it can have gone back. Its creation is such a time.
-    pub(crate) async fn open(
+    pub async fn open(
         [copy, upstream]: [Readable<'a>; 2],
         name: UpstreamName<'_>,
         sequences: BTreeSet<u64>,
@@ -162,7 +162,7 @@ impl<'a> ForkSearch<'a> {
     }
 
     /// It keeps what it has found if it is dropped.
-    pub(crate) async fn compare(&mut self, depth: Depth) -> Result<(), RequestError> {
+    pub async fn compare(&mut self, depth: Depth) -> Result<(), RequestError> {
         self.read_samples(depth).await?;
         // A bucket soon replaces the messages that would differ, so only its own show what a source has skipped.
         let (own, other) = (self.copy.info, self.upstream.info);
@@ -206,7 +206,7 @@ impl<'a> ForkSearch<'a> {
     }
 
     /// Returns what it has found so far.
-    pub(crate) fn comparison(&self) -> Comparison {
+    pub fn comparison(&self) -> Comparison {
         match self.fork() {
             Some(fork) => Comparison::Parted(fork),
             None if self.search.is_complete() && !self.has_unread => Comparison::NoDifference,

@@ -5,5 +5,5 @@ mod comparison;
 mod duty;
 mod search;
 
-pub(crate) use comparison::{ForkSearch, Readable};
-pub(crate) use search::Depth;
+pub use comparison::{ForkSearch, Readable};
+pub use search::Depth;

@@ -33,7 +33,7 @@ impl Gap {
 
 /// How far a search goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub enum Depth {
     /// The anchors, and the edges of what differs there.
     Anchors,
     All,

@@ -40,7 +40,7 @@ pub struct AccountSummary {
 }
 
 impl AccountSummary {
-    pub(crate) fn begin(directory: &Path, record: AccountRecord) -> Self {
+    pub fn begin(directory: &Path, record: AccountRecord) -> Self {
         Self {
             directory: directory.to_owned(),
             record,

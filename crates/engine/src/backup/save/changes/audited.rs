@@ -29,7 +29,7 @@ fn find_dated_sequence(files: &BackupFiles) -> Option<u64> {
 
 impl Baseline {
     /// Describes a full backup with these messages and consumers.
-    pub(crate) fn of_backup(files: &BackupFiles, scan: Scan, consumers: &[Consumer]) -> Self {
+    pub fn of_backup(files: &BackupFiles, scan: Scan, consumers: &[Consumer]) -> Self {
         let mut own = Self::of_files(files, consumers);
         own.holdings.add_scan(&scan);
         own.live = scan.live;

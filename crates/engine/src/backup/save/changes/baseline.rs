@@ -23,11 +23,11 @@ const CREATION_JITTER_NS: i64 = 1_000_000_000;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Baseline {
     #[serde(with = "sequences_as_text")]
-    pub(super) live: Sequences,
+    pub live: Sequences,
     /// The last sequence of the stream before its messages were read.
-    pub(super) last_sequence: u64,
+    pub last_sequence: u64,
     /// The highest sequence that was saved, and the time of its message.
-    pub(super) newest: Option<(u64, i64)>,
+    pub newest: Option<(u64, i64)>,
     /// The sequence and time of a mirror's first message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) oldest: Option<(u64, i64)>,
@@ -37,7 +37,7 @@ pub struct Baseline {
     pub(super) first_saved: Option<(u64, i64)>,
     /// No message up to the cursor is younger.
     pub(super) latest_time_ns: i64,
-    pub(super) created: Option<String>,
+    pub created: Option<String>,
     /// The digest of the configuration, the state and the consumers.
     pub(super) fingerprint: String,
     #[serde(default)]
@@ -51,21 +51,21 @@ pub struct Baseline {
     pub(super) needs_full_backup: bool,
     /// Not set for a point.
     #[serde(skip)]
-    pub(super) directory: Option<DirectoryFacts>,
+    pub directory: Option<DirectoryFacts>,
     /// Points before version 5 of the repository format have only their digest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) limits: Option<Retention>,
+    pub limits: Option<Retention>,
 }
 
 /// How a backup in a directory differs from a point.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct DirectoryFacts {
+pub struct DirectoryFacts {
     /// The sequence after which messages can be younger than the latest time.
     pub(super) dated_sequence: u64,
     /// The sequence after which the backup can have left out messages that the stream keeps.
     pub(super) settled_sequence: u64,
     /// For an [outline](Baseline::outline), the number of gaps between its messages. Their places are unknown.
-    pub(super) gaps: Option<u64>,
+    pub gaps: Option<u64>,
     pub(super) replaces_values: bool,
 }
 
@@ -197,7 +197,7 @@ impl Baseline {
     }
 
     /// Describes a stream before its messages are read.
-    pub(super) fn of(before: &SourceState, without_consumers: bool) -> Self {
+    pub fn of(before: &SourceState, without_consumers: bool) -> Self {
         let infos = before.consumers.infos.iter();
         let mut infos: Vec<_> = infos.filter(|info| !is_short_lived(&info.config)).collect();
         infos.sort_by_key(|info| &info.name);

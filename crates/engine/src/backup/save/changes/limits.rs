@@ -90,7 +90,7 @@ impl RoundLimits {
     }
 
     /// Runs the backup of a stream, unless it is skipped or takes too long.
-    pub(crate) async fn run<T>(
+    pub async fn run<T>(
         &self,
         stream: &str,
         is_losing_quorum: bool,

@@ -9,7 +9,7 @@ impl Baseline {
         self.directory.is_none()
     }
 
-    pub(crate) fn sighting(&self) -> Sighting {
+    pub fn sighting(&self) -> Sighting {
         let gaps = self.directory.and_then(|facts| facts.gaps);
         Sighting {
             live: (gaps.unwrap_or(0) == 0).then(|| self.live.clone()),

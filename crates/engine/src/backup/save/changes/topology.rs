@@ -16,7 +16,7 @@ impl Baseline {
 
     /// Returns the fields of its configuration that say what it copies and which servers it needs. Points of earlier releases
     /// lack them.
-    pub(crate) fn topology(&self) -> Option<&Map<String, Value>> {
+    pub fn topology(&self) -> Option<&Map<String, Value>> {
         self.holdings.topology.as_ref()
     }
 }
