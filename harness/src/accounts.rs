@@ -6,9 +6,9 @@ use crate::api_client::ApiClient;
 use crate::builder::ClusterBuilder;
 use crate::cluster::Cluster;
 use crate::config::SYSTEM_ACCOUNT;
-use crate::credentials::Credentials;
 use crate::error::{Error, Result};
-use crate::extra_user::ExtraUser;
+use crate::users::credentials::Credentials;
+use crate::users::extra_user::ExtraUser;
 
 impl ClusterBuilder {
     /// Lets the [account](ClusterBuilder::accounts) `importer` mirror and source the streams of `exporter`, with

@@ -15,8 +15,8 @@ use serde_json::Value;
 use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 
-use crate::credentials::Credentials;
 use crate::error::{Error, Result};
+use crate::users::credentials::Credentials;
 
 /// The timeout of a request. Callers that can wait longer retry.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -16,12 +16,10 @@ use crate::builder::ClusterBuilder;
 use crate::capability::Capability;
 use crate::cluster::Cluster;
 use crate::config::{ClusterSettings, SYSTEM_ACCOUNT};
-use crate::credentials::{Credentials, new_password, random_hex};
 use crate::error::{Error, Result, io_error};
+use crate::network::proxy::ProxyTarget;
 use crate::node::Node;
 use crate::node_state::NodeState;
-use crate::operator::Operator;
-use crate::proxy::ProxyTarget;
 use crate::runtime::Runtime;
 #[cfg(feature = "containers")]
 use crate::runtime::container::{ContainerHost, identify_image};
@@ -31,6 +29,8 @@ use crate::runtime_thread::RuntimeThread;
 use crate::server_config::ServerConfig;
 use crate::temp_dir::{TempDir, temp_dir};
 use crate::topology::Topology;
+use crate::users::credentials::{Credentials, new_password, random_hex};
+use crate::users::operator::Operator;
 use crate::wait::{Probe, pause_for, until};
 
 /// The delay between the starts of two nodes. Servers that connect to each other at the same instant both lose a

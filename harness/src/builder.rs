@@ -9,13 +9,13 @@ use semver::Version;
 use crate::binary::{ServerBinary, ServerRequest};
 use crate::capability::Capability;
 use crate::config::{Hub, Variables};
-use crate::credentials::Credentials;
 use crate::error::{Error, Result};
-use crate::extra_user::ExtraUser;
-use crate::imports::Imports;
 use crate::runtime::Runtime;
 use crate::runtime::block_disk::DiskSettings;
 use crate::server_config::ServerConfig;
+use crate::users::credentials::Credentials;
+use crate::users::extra_user::ExtraUser;
+use crate::users::imports::Imports;
 
 /// The maximum number of nodes in a new cluster. With more nodes on one machine, the machine becomes the
 /// bottleneck.

@@ -7,13 +7,13 @@ use crate::api_client::ApiClient;
 use crate::binary::ServerBinary;
 use crate::builder::ClusterBuilder;
 use crate::capability::Capability;
-use crate::credentials::Credentials;
 use crate::error::Result;
 use crate::node::Node;
 use crate::node_state::NodeState;
 use crate::runtime::host::NodeKey;
 use crate::temp_dir::TempDir;
 use crate::topology::Topology;
+use crate::users::credentials::Credentials;
 
 /// A running cluster of `nats-server` processes or containers.
 ///

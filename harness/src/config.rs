@@ -8,11 +8,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::credentials::Credentials;
-use crate::extra_user::ExtraUser;
-use crate::imports::Imports;
-use crate::operator::Operator;
 use crate::server_config::{FileSettings, quote};
+use crate::users::credentials::Credentials;
+use crate::users::extra_user::ExtraUser;
+use crate::users::imports::Imports;
+use crate::users::operator::Operator;
 
 /// The system account. Servers store the Raft state of the meta group under its name.
 pub(crate) const SYSTEM_ACCOUNT: &str = "SYS";

@@ -7,7 +7,7 @@ use crate::capability::Capability;
 use crate::cluster::Cluster;
 use crate::config::Hub;
 use crate::error::{Result, io_error};
-use crate::proxy::{Proxy, ProxyTarget};
+use crate::network::proxy::{Proxy, ProxyTarget};
 use crate::runtime_thread::RuntimeThread;
 
 impl ClusterBuilder {

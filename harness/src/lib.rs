@@ -64,27 +64,18 @@ mod cluster;
 mod config;
 mod config_check;
 mod config_usage;
-mod credentials;
-mod descriptors;
-mod disk_faults;
 mod error;
-mod evacuation;
-mod extra_user;
-mod imports;
+mod faults;
+mod groups;
 #[doc(hidden)]
 pub mod internal;
 mod leaf_nodes;
-mod login;
-mod meta_group;
 mod monitor;
+mod network;
 mod node;
 mod node_state;
-mod node_store;
 mod observed;
-mod operator;
-mod partition;
-mod process_group;
-mod proxy;
+mod processes;
 mod readiness;
 mod region;
 mod reload;
@@ -92,14 +83,11 @@ mod runtime;
 mod runtime_thread;
 mod server_config;
 mod server_log;
-mod step_down;
-mod stream_group;
 mod tags;
-mod tap;
 mod tapped_proxies;
 mod temp_dir;
 mod topology;
-mod traffic_rule;
+mod users;
 
 /// Compiles the code in the README.
 #[cfg(doctest)]
@@ -119,24 +107,23 @@ pub use builder::{ClusterBuilder, MAX_NODES};
 pub use capability::Capability;
 pub use cluster::Cluster;
 pub use config_usage::ConfigUsage;
-pub use credentials::Credentials;
 pub use error::{BinaryError, Error, Result};
-pub use login::{LoginProblem, ProxyLogin, ProxyTls};
+pub use faults::partition::NetworkPath;
+pub use groups::stream_group::StreamMembers;
 pub use monitor::{
     AccountView, ConsumerView, GroupView, Health, JetStreamView, MetaView, Monitor, PeerView,
     StreamState, StreamView,
 };
+pub use network::login::{LoginProblem, ProxyLogin, ProxyTls};
+pub use network::tap::{Cue, Direction, Passage, Tap};
 pub use node::Node;
 pub use node_state::NodeState;
-pub use partition::NetworkPath;
 pub use region::Region;
 pub use runtime::Runtime;
 #[cfg(feature = "containers")]
 pub use runtime::container::{ContainerEngine, copy_server_of_image, identify_image};
 pub use runtime::store_area::StoreArea;
 pub use server_config::{ConfigError, ServerConfig};
-pub use stream_group::StreamMembers;
-pub use tap::Tap;
-pub use tap::{Cue, Direction, Passage};
 pub use tapped_proxies::TappedProxies;
 pub use temp_dir::temp_dir;
+pub use users::credentials::Credentials;

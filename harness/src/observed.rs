@@ -10,14 +10,14 @@ use crate::api_client::ApiClient;
 use crate::binary::ServerBinary;
 use crate::cluster::Cluster;
 use crate::config::ClusterSettings;
-use crate::credentials::Credentials;
 use crate::error::{Result, io_error};
-use crate::imports::Imports;
 use crate::monitor::{Monitor, http_client};
 use crate::runtime_thread::RuntimeThread;
 use crate::server_config::FileSettings;
 use crate::temp_dir::{TempDir, temp_dir, write_private};
 use crate::topology::Topology;
+use crate::users::credentials::Credentials;
+use crate::users::imports::Imports;
 
 impl Cluster {
     /// Creates an observed cluster without nodes, with the users of an account and of the system account.
@@ -112,7 +112,7 @@ pub fn credentials(account: &str, user: &str, password: &str) -> Credentials {
 
 /// Returns a letter, and 128 random bits in hexadecimal.
 pub fn new_password() -> String {
-    crate::credentials::new_password()
+    crate::users::credentials::new_password()
 }
 
 /// Returns a client for the monitoring port of a server.

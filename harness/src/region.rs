@@ -4,9 +4,9 @@ use futures_util::future::try_join_all;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
+use crate::faults::partition::NetworkPath;
 use crate::node::Node;
 use crate::node_state::NodeState;
-use crate::partition::NetworkPath;
 use crate::topology::NodeEntry;
 
 /// A region of a supercluster: nodes that form a cluster of their own, which gateways connect to the others.

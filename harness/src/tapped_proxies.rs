@@ -10,11 +10,11 @@ use tokio::sync::watch;
 use crate::builder::ClusterBuilder;
 use crate::cluster::Cluster;
 use crate::error::{Result, io_error};
-use crate::login::ProxyLogin;
+use crate::network::login::ProxyLogin;
+use crate::network::proxy::{ACCEPT_RETRY_DELAY, FixedTarget, Route};
+use crate::network::tap::Tap;
 use crate::node::Node;
-use crate::proxy::{ACCEPT_RETRY_DELAY, FixedTarget, Route};
 use crate::runtime_thread::RuntimeThread;
-use crate::tap::Tap;
 use crate::wait::pause_for;
 
 type NewTap = Arc<dyn Fn() -> Box<dyn Tap> + Send + Sync>;

@@ -19,11 +19,11 @@ use crate::capability::Capability;
 use crate::config::ClusterSettings;
 use crate::error::{Error, Result, io_error};
 use crate::monitor::{Monitor, http_client};
+use crate::network::proxy::{Proxy, ProxyTarget};
+use crate::network::traffic_rule::TrafficRule;
 use crate::node_state::NodeState;
-use crate::proxy::{Proxy, ProxyTarget};
 use crate::runtime::host::{Addresses, Host, NodeKey, Routing};
 use crate::runtime_thread::RuntimeThread;
-use crate::traffic_rule::TrafficRule;
 
 /// The state of one node.
 #[derive(Debug)]

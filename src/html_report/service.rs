@@ -4,8 +4,8 @@ use maud::html;
 
 use super::document::{Document, badge, table};
 use super::story;
-use crate::report::service::{COLUMNS, TEXT_COLUMNS, answer, cells, explain, gaps};
-use crate::report::service_calls;
+use crate::report::drills::service::{COLUMNS, TEXT_COLUMNS, answer, cells, explain, gaps};
+use crate::report::drills::service_calls;
 use lifeboat_lab::internal::service::{ServiceResults, Verdict};
 
 pub(crate) fn service_html(results: &ServiceResults) -> String {

@@ -11,9 +11,9 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::audit::AuditReport;
+use super::drills::runs::RunsReport;
+use super::drills::skipped::skipped_labels;
 use super::printable::printable_in_file;
-use super::runs::RunsReport;
-use super::skipped::skipped_labels;
 use super::writer_status::{Target, WriterStatus};
 use crate::checker::Run;
 use crate::restore_test::RestoreTest;

@@ -4,16 +4,11 @@ pub mod access {
     pub use crate::access::*;
 }
 
-pub use super::app::{AppSpec, AppTable, check_command};
 pub use super::at::{At, Result, SpecError};
 pub use super::client_fault::{FAULTS, Fault, MessageKind, SERVICE_FAULTS};
 pub use super::cluster::{ClusterSpec, ClusterTable};
 pub use super::cluster_plan::{ClusterPlan, PlannedState, PlannedStep, StateChange, SubjectPlan};
-pub use super::command::{CommandSpec, HostTools};
-pub use super::confinement::{ConfineEntry, Confinement, Exceptions};
-pub use super::contexts::{ContextEntry, resolve_contexts};
 pub use super::definitions::{DEFINITIONS_COPY, Definitions, Paths};
-pub use super::dependency::Dependency;
 pub use super::diagnostic::Diagnostic;
 pub use super::existing_stream::ExistingStream;
 pub use super::expect::{ExpectTable, Expectations};
@@ -21,6 +16,11 @@ pub use super::message_form::MessageForm;
 pub use super::node_selector::{NodeSelector, Nodes};
 pub use super::notation::{assignments, inline, merge, parse_fields, parse_value};
 pub use super::order_template::OrderTemplate;
+pub use super::programs::app::{AppSpec, AppTable, check_command};
+pub use super::programs::command::{CommandSpec, HostTools};
+pub use super::programs::confinement::{ConfineEntry, Confinement, Exceptions};
+pub use super::programs::contexts::{ContextEntry, resolve_contexts};
+pub use super::programs::dependency::Dependency;
 pub use super::release::{ChartSpec, PODS_WITHIN, ReleaseSpec, ReleaseTable, check_chart_name};
 pub use super::scope::{Effects, RELEASE_STEPS, SHARED_STEPS, Scope};
 pub use super::setup::Setup;

@@ -2,17 +2,12 @@
 //! names they use against the `Scope`.
 
 mod access;
-mod app;
 mod at;
 mod client_fault;
 mod cluster;
 mod cluster_plan;
-mod command;
 mod config_file;
-mod confinement;
-mod contexts;
 mod definitions;
-mod dependency;
 mod diagnostic;
 mod existing_stream;
 mod expect;
@@ -20,6 +15,7 @@ mod message_form;
 mod node_selector;
 mod notation;
 mod order_template;
+mod programs;
 mod release;
 mod scope;
 mod setup;

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::app::AppSpec;
 use super::cluster::ClusterSpec;
-use super::command::CommandSpec;
-use super::confinement::Confinement;
-use super::contexts::{ContextTable, ContextTarget};
 use super::definitions::Definitions;
 use super::stream::StreamSpec;
 use super::workload::Workload;
 use crate::access::{Access, insert_secrets};
+use crate::programs::app::AppSpec;
+use crate::programs::command::CommandSpec;
+use crate::programs::confinement::Confinement;
+use crate::programs::contexts::{ContextTable, ContextTarget};
 
 /// What a drill runs on: its clusters, streams and workload.
 #[derive(Debug, Clone)]

@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use crate::config::{ClusterSettings, SYSTEM_ACCOUNT};
-use crate::operator::RESOLVER_DIRECTORY;
+use crate::users::operator::RESOLVER_DIRECTORY;
 
 /// A part of a node's `JetStream` store.
 #[derive(Debug, Clone, PartialEq, Eq)]

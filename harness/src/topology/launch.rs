@@ -11,8 +11,8 @@ use super::{NodeEntry, RemoteAddresses, Topology};
 use crate::config::NodeSettings;
 use crate::error::{Error, Result};
 use crate::monitor::Monitor;
+use crate::network::proxy::ProxyTarget;
 use crate::node_state::NodeState;
-use crate::proxy::ProxyTarget;
 use crate::runtime::host::{Addresses, Host, NodeKey, Routing};
 
 /// How long a new server may need until it responds.

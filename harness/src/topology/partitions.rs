@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::Topology;
+use crate::network::traffic_rule::TrafficRule;
 use crate::node_state::NodeState;
 use crate::runtime::host::NodeKey;
-use crate::traffic_rule::TrafficRule;
 
 impl Topology {
     /// Returns the nodes in the largest partition. If two partitions have the same size, the one with the oldest

@@ -21,7 +21,7 @@ use crate::command::paths::cannot;
 use crate::command::report_files::write_atomically;
 use crate::command::{Failure, Outcome};
 use crate::exit::Exit;
-use crate::report::differences as report;
+use crate::report::drills::differences as report;
 use crate::ui;
 
 const MAX_FILE_BYTES: u64 = 4 << 20;

@@ -9,8 +9,8 @@ mod tests;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use serde_json::{Value, json};
 
-use super::junit::to_xml;
-use super::markdown::{code_block, escape, escape_around_code, markdown_table};
+use super::drills::junit::to_xml;
+use super::drills::markdown::{code_block, escape, escape_around_code, markdown_table};
 use super::text_table;
 use entries::Wording;
 use lifeboat_lab::internal::qualify::{List, Qualification, Topic};

@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::account_part::AccountPart;
+use super::disk::durability::write_together;
+use super::disk::staging::replace_json;
 use super::document::read_document;
-use super::durability::write_together;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::nested::Nested;
 use super::packed::{check_unpacked, is_store};
-use super::staging::replace_json;
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
 

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::disk::staging::replace_json;
 use super::document::read_document;
 use super::error::Result;
-use super::staging::replace_json;
 
 pub(super) const PART_FILE: &str = "lifeboat-part.json";
 /// The version of the file that we write.

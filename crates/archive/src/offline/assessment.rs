@@ -6,10 +6,10 @@ use std::thread;
 
 use super::backup_files::{BackupFiles, WRONG_DIGEST};
 use super::consumers::resolve_consumers;
-use super::digest::{sha256, sha256_of_file_while};
+use super::disk::digest::{sha256, sha256_of_file_while};
+use super::disk::staging::is_transient;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::staging::is_transient;
 use super::unsealed::Shortfall;
 use crate::{
     ArchiveError, ArchiveFormat, Consumer, Defect, DefectKind, Defects, Level, METADATA_FILE,

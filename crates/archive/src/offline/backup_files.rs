@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::account::{AccountFiles, check_no_collection};
 use super::consumers::{self, SavedConsumer, describe_missing};
-use super::digest::sha256;
+use super::disk::digest::sha256;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use super::packed::check_unpacked;

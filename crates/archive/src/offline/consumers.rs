@@ -5,8 +5,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::disk::staging::Staging;
 use super::document::{DocumentError, read_document};
-use super::staging::Staging;
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
 use lifeboat_model::internal::{SequencePair, count, is_short_lived};

@@ -6,10 +6,10 @@ use std::path::Path;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
-use super::digest::sha256;
+use super::disk::digest::sha256;
+use super::disk::staging::{Staging, replace_json};
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
-use super::staging::{Staging, replace_json};
 use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat};
 use lifeboat_model::internal::{ConsumerPosition, Origin, Sequences, is_zero};
 

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::digest::sha256;
+use super::disk::digest::sha256;
+use super::disk::staging::Staging;
 use super::document::{DocumentError, read_document};
 use super::error::Result;
-use super::staging::Staging;
 use crate::{Defect, DefectKind};
 
 pub(super) const SOURCES_FILE: &str = "lifeboat-sources.json";

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::digest::sha256;
+use super::disk::digest::sha256;
+use super::disk::staging::replace_json;
 use super::document::read_document;
 use super::error::{OfflineError, Result};
-use super::staging::replace_json;
 use crate::compat::remarks::AccountMention;
 use crate::layout::SYSTEM_FILE;
 use lifeboat_model::internal::Origin;

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use super::artifacts::Artifacts;
 use super::entrance::Entrance;
+use super::preparation::server_config::{FIRST_DOMAIN, configured};
+use super::preparation::servers::{Servers, request_for};
+use super::preparation::settings::DrillSettings;
 use super::release::Release;
-use super::server_config::{FIRST_DOMAIN, configured};
-use super::servers::{Servers, request_for};
-use super::settings::DrillSettings;
 use lifeboat_spec::internal::{ClusterSpec, Setup, StreamSpec};
 
 pub(crate) const NEEDS_KUBERNETES: &str = "a scenario with [kubernetes] runs only with `drill run --runtime kubernetes --kube-context NAME`";

@@ -1,50 +1,39 @@
 //! What the steps of a drill act on: clusters, clients, workload, and the history that records everything.
 
-mod access_files;
 mod accounts;
 mod app_control;
 mod apps;
 mod artifacts;
 mod background_transfers;
 mod backups;
-mod client_streams;
 mod clusters;
 mod commands;
-mod config_check;
 mod consumer_intents;
-mod consumer_requests;
 mod consumption;
 mod context;
 #[cfg_attr(not(feature = "repository"), path = "no_continuous_backup.rs")]
 mod continuous_backup;
 mod entrance;
 mod faults;
-mod initial_data;
 mod intent;
 mod lag;
-mod leadership;
 mod node_selection;
 mod observation;
 mod operation;
 mod orders;
 mod outside_state;
 mod patience;
+mod preparation;
 mod progress_checker;
 mod redeliveries;
-mod refusal;
 #[cfg_attr(not(feature = "kubernetes"), path = "no_release.rs")]
 mod release;
-mod server_config;
-mod servers;
-mod settings;
 mod state;
 mod step_error;
-mod stream_creation;
-mod stream_update;
+mod streams;
 mod supervision;
 mod workload;
 
-pub use access_files::check_access;
 pub(crate) use apps::{Aim, App, Declarations, Effect, Guests};
 pub(crate) use artifacts::Artifacts;
 pub use artifacts::ArtifactsError;
@@ -53,10 +42,10 @@ pub(crate) use backups::restore_options;
 pub(crate) use clusters::{Clusters, NEEDS_KUBERNETES, upstream_in_first_cluster};
 pub use commands::{CliContext, DrillServers, write_contexts};
 pub(crate) use commands::{Launch, RunningCommand, check_confinement};
-pub use config_check::{ConfigCheckError, check_configs, checked_config};
+pub use preparation::access_files::check_access;
+pub use preparation::config_check::{ConfigCheckError, check_configs, checked_config};
 pub use workload::{LoadCounters, ProgressListener, Silent, Throughput};
 
-pub(crate) use consumer_requests::ConsumerRequests;
 pub(crate) use consumption::CONSUMED_WITHIN;
 pub(crate) use context::DrillContext;
 pub(crate) use faults::{freeze, names_of, thaw};
@@ -69,18 +58,21 @@ pub(crate) use observation::{
 pub(crate) use operation::Operation;
 pub(crate) use orders::{DrivenOrders, OrderSource, Report};
 pub(crate) use patience::wait_at_most;
+pub(crate) use preparation::server_config::{
+    ConfiguredSetup, another_key, encryption_key, store_keys,
+};
+pub(crate) use preparation::servers::Servers;
+pub use preparation::servers::find_server;
+pub use preparation::settings::DrillSettings;
 pub(crate) use progress_checker::ProgressChecker;
-pub(crate) use refusal::provoke_refusal;
 #[cfg(feature = "kubernetes")]
 pub(crate) use release::{KubeContext, Release, charts_of, check_charts};
-pub(crate) use server_config::{ConfiguredSetup, another_key, encryption_key, store_keys};
-pub(crate) use servers::Servers;
-pub use servers::find_server;
-pub use settings::DrillSettings;
 pub(crate) use state::{FaultSettings, NamedBackup};
 pub(crate) use step_error::{Outcome, StepError, failed, not_run};
-pub(crate) use stream_creation::{create_if_missing, create_stream, create_streams};
-pub(crate) use stream_update::{change_stream, change_unavailable_stream, set_field};
+pub(crate) use streams::consumer_requests::ConsumerRequests;
+pub(crate) use streams::refusal::provoke_refusal;
+pub(crate) use streams::stream_creation::{create_if_missing, create_stream, create_streams};
+pub(crate) use streams::stream_update::{change_stream, change_unavailable_stream, set_field};
 pub use workload::ClientKind;
 pub(crate) use workload::ConsumerReader;
 pub(crate) use workload::{

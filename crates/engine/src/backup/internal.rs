@@ -9,7 +9,10 @@ pub use super::options::{AccountRestoreOptions, IfExists, KeepNewer};
 pub use super::overrides::{Overrides, parse_setting};
 pub use super::plan::account_plan::AccountPlan;
 pub use super::plan::backup_span::BackupSpan;
-pub use super::plan::encrypted_streams::{decryption_command, encrypted_paths, find_encrypted};
+pub use super::plan::copies::surviving_upstreams::find_misfits;
+pub use super::plan::existing::encrypted_streams::{
+    decryption_command, encrypted_paths, find_encrypted,
+};
 pub use super::plan::lost_streams::{SurvivingCopies, plan_lost_streams};
 pub use super::plan::missing_permissions::MissingPermissions;
 pub use super::plan::other_account::compare_accounts;
@@ -18,7 +21,6 @@ pub use super::plan::plan_account::plan_account;
 pub use super::plan::plan_archive::MESSAGE_ARCHIVES_SINCE;
 pub use super::plan::plan_stream::{check_target, plan_restore, plan_stream};
 pub use super::plan::restore_plan::{Action, ExistingStream, RestorePlan};
-pub use super::plan::surviving_upstreams::find_misfits;
 pub use super::plan::target_account::TargetAccount;
 pub use super::restore::replace::path_next_to;
 pub use super::restore::restore_account::{AccountRestoreSummary, restore_account};

@@ -44,14 +44,14 @@ pub use restore::restore_stream::restore_stream;
 pub use save::backup_stream::back_up_stream;
 pub use summary::{BackupSummary, RestoreSummary};
 
-pub(crate) use plan::kept_upstreams::{KeptLink, check_kept_links};
+pub(crate) use plan::copies::kept_upstreams::{KeptLink, check_kept_links};
+pub(crate) use plan::copies::replaced_copies::refuse_replaced_readers;
 pub(crate) use plan::plan_account::plan_account_offline;
-pub(crate) use plan::replaced_copies::refuse_replaced_readers;
 
+pub(crate) use plan::copies::surviving_copies::Survivor;
+pub(crate) use plan::copies::surviving_upstreams::{check_linked_upstreams, readers_of};
+pub(crate) use plan::copies::upstream_state::UpstreamState;
 pub(crate) use plan::room::describe_system_shortages;
-pub(crate) use plan::surviving_copies::Survivor;
-pub(crate) use plan::surviving_upstreams::{check_linked_upstreams, readers_of};
-pub(crate) use plan::upstream_state::UpstreamState;
 pub(crate) use reservations::Reservations;
 pub(crate) use restore::restore_account::restore_streams_of;
 pub(crate) use restore::restore_stream::RestoreTarget;

@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use super::Progress;
 use super::error::{BackupError, Result};
 use super::options::RestoreOptions;
-use super::plan::kept_stream::MergedRestore;
+use super::plan::existing::kept_stream::MergedRestore;
 use super::plan::restore_plan::RestorePlan;
 use super::reservations::Reservations;
 use super::stream_backup::StreamBackup;

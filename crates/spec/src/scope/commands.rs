@@ -4,7 +4,7 @@ use lifeboat_model::internal::did_you_mean;
 
 use super::Scope;
 use crate::at::{At, Result};
-use crate::command::CommandSpec;
+use crate::programs::command::CommandSpec;
 
 impl Scope {
     pub fn add_command(&mut self, command: CommandSpec) {

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 
 use super::account_names::account_names;
-use super::check_cluster::{Resilience, check_cluster};
-use super::check_jwts::check_jwts;
-use super::check_obstacles::check_obstacles;
+use super::checks::check_cluster::{Resilience, check_cluster};
+use super::checks::check_jwts::check_jwts;
+use super::checks::check_obstacles::check_obstacles;
 use super::collect::{report_unfinished_restores, skip_busy};
 use super::facts::{Facts, StreamFacts};
 use super::logins::LoginLosses;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::datetime;
 
-use super::check::check;
+use super::checks::check::check;
 use super::coverage::{BackupCoverage, coverage, messages_since};
 use super::facts::{Facts, StreamFacts};
 use super::finding::{Finding, Kind};

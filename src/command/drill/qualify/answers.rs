@@ -9,7 +9,7 @@ use super::super::scenarios::find_binary;
 use super::plan::Plan;
 use crate::cli::{Qualify, ServerArgs};
 use crate::command::Failure;
-use crate::report::differences::replay_command;
+use crate::report::drills::differences::replay_command;
 use crate::report::qualification::DIFFERENCES;
 use crate::ui;
 use lifeboat_lab::internal::qualify::{Change, Check, Unfinished};

@@ -3,8 +3,9 @@
 use crate::command::Failure;
 use crate::command::report_files::{ReportFiles, ReportTexts, write_atomically};
 use crate::html_report::{HtmlReport, service_html};
-use crate::report::service::describe_obstacle;
-use crate::report::{RunsReport, service as report};
+use crate::report::RunsReport;
+use crate::report::drills::service as report;
+use crate::report::drills::service::describe_obstacle;
 use crate::ui;
 use lifeboat_lab::internal::matrix::{SkipCause, SkippedDrill};
 use lifeboat_lab::internal::service::ServiceResults;

@@ -18,7 +18,7 @@ use crate::command::paths::cannot;
 use crate::drill::run_drill;
 use crate::environment::{DrillSettings, Silent};
 use crate::exit::Exit;
-use crate::report::service::{explain, verdict_text};
+use crate::report::drills::service::{explain, verdict_text};
 use crate::ui;
 use lifeboat_drill::internal::scenario::Source;
 use lifeboat_lab::internal::scheduler::{ResourceCost, ResourcePool};

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::super::error::{OfflineError, Result};
-use super::super::staging::resumable_path;
 use super::super::store_in_use::check_unused;
 use super::accounts::{Streams, by_account};
 use super::options::SalvageOptions;
@@ -12,6 +11,7 @@ use super::report::SalvageReport;
 use super::search::Search;
 use super::source::Source;
 use crate::ReadCallback;
+use crate::offline::disk::staging::resumable_path;
 use lifeboat_model::internal::finding::topics;
 
 /// Returns the sources of each stream. The report gets what was not read.

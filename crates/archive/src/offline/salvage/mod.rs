@@ -38,9 +38,9 @@ pub use options::SalvageOptions;
 pub use report::{Fork, LostRange, SalvageReport, SalvagedStream, SourceSummary};
 
 use super::account::{AccountCounts, AccountRecord, StreamRecord};
+use super::disk::staging::Staging;
 use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
-use super::staging::Staging;
 use crate::{ArchiveError, ReadCallback};
 use discover::{find_streams, real_path};
 use search::is_account_name;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::manifest::SalvageRecord;
-use super::super::rewrite_source::is_mirror;
 use super::ranges::Ranges;
 use super::set_back::SetBack;
 use super::source::Source;
 use super::subjects::Subjects;
 use super::survey::Survey;
+use crate::offline::rewrite::rewrite_source::is_mirror;
 use crate::resync::Resync;
 use crate::sequences::SequenceCollector;
 use crate::stream_index::Index;

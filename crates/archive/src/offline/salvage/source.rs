@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use serde_json::{Map, Value};
 
 use super::super::backup_files::BackupFiles;
-use super::super::digest::sha256;
 use super::super::error::{OfflineError, Result};
 use super::super::manifest::SalvageRecord;
 use super::options::SalvageOptions;
+use crate::offline::disk::digest::sha256;
 use crate::resync::Resync;
 use crate::visitor::{Item, LostPart};
 use crate::{

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::backup_span::BackupSpan;
-use super::kept_upstreams::check_copies_of_kept;
+use super::copies::kept_upstreams::check_copies_of_kept;
 use super::missing_permissions::MissingPermissions;
 use super::restore_plan::RestorePlan;
 use super::target_account::TargetAccount;

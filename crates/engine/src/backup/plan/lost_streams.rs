@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 use glob::Pattern;
 
 use super::account_plan::AccountPlan;
-use super::existing_content::{ExistingContent, SavedContent, describe_kept};
+use super::existing::existing_content::{ExistingContent, SavedContent, describe_kept};
+use super::existing::recreated_queue::find_unfinished_jobs;
 use super::plan_account::{begin_plan, plan_account};
-use super::recreated_queue::find_unfinished_jobs;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::options::AccountRestoreOptions;

@@ -8,11 +8,11 @@ use semver::Version;
 use tracing::debug;
 
 use super::backup_span::BackupSpan;
-use super::kept_upstreams::check_copies_of_kept;
+use super::copies::kept_upstreams::check_copies_of_kept;
+use super::existing::recreated_queue::find_unfinished_jobs;
 use super::other_account::compare_accounts;
 use super::permissions::check_permissions;
 use super::publishers::detect_publisher_of_backup;
-use super::recreated_queue::find_unfinished_jobs;
 use super::restore_plan::{Action, RestorePlan};
 use super::room::{plan_uploads, tier_of};
 use super::surroundings::check_surroundings;

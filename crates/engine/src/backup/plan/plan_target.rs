@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::existing_content::{SavedContent, describe_kept};
+use super::existing::existing_content::{SavedContent, describe_kept};
 use super::placement::Placement;
 use super::restore_plan::{Action, ExistingStream, RestorePlan};
 use super::target_account::TargetAccount;

@@ -2,13 +2,13 @@
 //! survived, and MQTT state. The checks take all plans at once, because a stream that is restored too is no survivor.
 
 use super::backup_span::BackupSpan;
-use super::message_size::check_message_size;
+use super::copies::replaced_copies::refuse_replaced_readers;
+use super::copies::surviving_copies::{check_copies, describe_other_domains};
+use super::copies::surviving_upstreams::check_upstreams;
+use super::messages::message_size::check_message_size;
 use super::mqtt_state::check_mqtt_state;
-use super::replaced_copies::refuse_replaced_readers;
 use super::restore_plan::{Action, RestorePlan};
 use super::room::{SharedLimits, check_limits};
-use super::surviving_copies::{check_copies, describe_other_domains};
-use super::surviving_upstreams::check_upstreams;
 use super::target_account::TargetAccount;
 use crate::backup::error::Result;
 use crate::backup::stream_backup::StreamBackup;

@@ -13,9 +13,9 @@ use crate::backup::compare::compare_replicas::Comparison;
 use crate::backup::delete_stream::{DELETE_TIMEOUT, delete_stream};
 use crate::backup::error::{BackupError, Result};
 
-use crate::backup::plan::kept_stream::MergedRestore;
+use crate::backup::plan::existing::kept_stream::MergedRestore;
+use crate::backup::plan::existing::removal::MergedStreams;
 use crate::backup::plan::lost_streams::NO_LONGER_EMPTY;
-use crate::backup::plan::removal::MergedStreams;
 use crate::backup::plan::restore_plan::RestorePlan;
 use crate::backup::preservation::UpstreamState;
 use crate::backup::restore_job::RestoreJob;

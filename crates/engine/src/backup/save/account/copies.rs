@@ -14,7 +14,7 @@ use super::joint::{JointRun, Selected};
 use super::run::Amendment;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::plan::backup_span::BackupSpan;
-use crate::backup::plan::surviving_upstreams::find_misfits;
+use crate::backup::plan::copies::surviving_upstreams::find_misfits;
 use crate::backup::save::preflight::fetch_info;
 use crate::backup::stream_backup::StreamBackup;
 use crate::copies::UpstreamName;
