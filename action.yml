@@ -1,3 +1,4 @@
+# The GitHub action that starts a cluster. GitHub looks for it at the top of the repository.
 name: JetStream cluster
 description: Start NATS servers with JetStream for the tests of a job
 branding:

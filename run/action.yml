@@ -1,3 +1,4 @@
+# The GitHub action `lifeboat/run`. Its directory is part of that name.
 name: Lifeboat
 description: Run recovery drills, or test a backup, and keep the reports
 inputs:
