@@ -21,6 +21,7 @@ use lifeboat_client::internal::{ContextError, RequestError};
 use lifeboat_engine::internal::backup::BackupError;
 use lifeboat_lab::internal::lab::{ClientError, RuntimeDirError, ServeError};
 use lifeboat_spec::internal::Diagnostic;
+use lifeboat_triage::internal::recovery::RecoveryError;
 
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -72,6 +73,7 @@ exit_codes! {
     quick_junit::SerializeError => Unexpected,
     JoinError => Unexpected,
     DrillError => Unexpected,
+    RecoveryError => Failed,
     ContextError => Usage,
     HtmlReportError => Usage,
 }

@@ -2,14 +2,13 @@
 
 pub(super) mod apply;
 mod consumer_repairs;
-mod counts;
 mod examine;
+mod host;
 mod journal_file;
 mod operator;
 mod restored_queues;
 mod saved_backups;
 mod saved_streams;
-mod server_steps;
 mod stream_repairs;
 mod tasks;
 

@@ -12,18 +12,7 @@ use crate::command::{Failure, interruption, unless};
 use crate::exit::Exit;
 use crate::ui;
 use lifeboat_triage::internal::Step;
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Reply {
-    Yes,
-    /// The index of an answer.
-    Answer(usize),
-    /// These servers will never return with their disks.
-    Lost(Vec<String>),
-    LookAgain,
-    Skip,
-    Stop,
-}
+use lifeboat_triage::internal::recovery::Reply;
 
 pub(super) struct Operator {
     pub(super) is_present: bool,
@@ -67,7 +56,7 @@ impl Operator {
         self.unless_stopped(pause_for(time).map(Ok)).await
     }
 
-    /// Repeats a question until its answer is one of the choices, or `n`.
+    /// Repeats a question until its answer is one of the choices. The answer `n` stops the recovery.
     async fn ask(
         &self,
         question: &str,
@@ -83,7 +72,9 @@ impl Operator {
             let text = question.to_owned();
             let asking = async { Ok(lifeboat_wait::spawn_blocking(move || ui::ask(&text)).await?) };
             match self.unless_stopped(asking).await?.as_deref() {
-                Some("n" | "N" | "no") | None => return Ok(Reply::Stop),
+                Some("n" | "N" | "no") | None => {
+                    return Err(Failure::new(Exit::Failed, "stopped at this step"));
+                }
                 Some(answer) => {
                     if let Some(reply) = choose(answer) {
                         return Ok(reply);
@@ -103,15 +94,9 @@ impl Operator {
                 format!("{subject} needs a terminal, or --yes"),
             ));
         }
-        match self
-            .ask(&format!("Carry out {subject}? [y/n]"), yes)
-            .await?
-        {
-            Reply::Yes => Ok(()),
-            Reply::Answer(_) | Reply::Lost(_) | Reply::LookAgain | Reply::Skip | Reply::Stop => {
-                Err(stopped())
-            }
-        }
+        self.ask(&format!("Carry out {subject}? [y/n]"), yes)
+            .await?;
+        Ok(())
     }
 
     /// Is ready when the user interrupts the recovery.
@@ -175,8 +160,4 @@ impl Operator {
 
 fn yes(answer: &str) -> Option<Reply> {
     matches!(answer, "y" | "Y" | "yes").then_some(Reply::Yes)
-}
-
-pub(super) fn stopped() -> Failure {
-    Failure::new(Exit::Failed, "stopped at this step")
 }

@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::counts::{self, Comparison, CountRequest};
 use super::journal_file::JournalFile;
 use super::operator::Operator;
 use super::restored_queues::RestoredStream;
@@ -27,7 +26,9 @@ use lifeboat_engine::internal::backup::IfExists;
 use lifeboat_model::internal::finding::{Finding, Kind, topics};
 use lifeboat_model::internal::{count, list_names};
 use lifeboat_repair::internal::{AccountTally, Change, Count, RecoveryProgress};
-use lifeboat_triage::internal::recovery::{RepairState, StreamWork};
+use lifeboat_triage::internal::recovery::{
+    Comparison, CountRequest, RepairState, StreamWork, compare_with_plan, count_restored,
+};
 use lifeboat_triage::internal::{StreamTriage, Triage};
 use planning::Plan;
 
@@ -185,7 +186,7 @@ impl StreamRepairs<'_> {
         }
         let (mut lacking, mut uncounted) = (Vec::new(), Vec::new());
         for (label, counted) in all_counts {
-            let comparison = counts::compare(&counted, &self.file.journal.streams[&label]);
+            let comparison = compare_with_plan(&counted, &self.file.journal.streams[&label]);
             self.report.add_count(label.clone(), counted);
             let is_allowed = self
                 .arguments
@@ -305,7 +306,7 @@ impl StreamRepairs<'_> {
                 began_ns: nanoseconds_of(self.file.began_at),
                 work_directory: &std::env::current_dir()?,
             };
-            Ok(counts::count(tallies, request).await)
+            Ok(count_restored(tallies, request).await)
         };
         self.operator.unless_stopped(counting).await
     }

@@ -11,15 +11,10 @@ use crate::cli::Triage as Arguments;
 use crate::command::Failure;
 use crate::exit::Exit;
 use crate::ui;
+use lifeboat_triage::internal::recovery::Completion;
 use lifeboat_triage::internal::{Invocation, MetaRequest};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(3);
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Completion {
-    Done,
-    Failed(String),
-}
 
 pub(super) struct Runner<'a> {
     pub(super) arguments: &'a Arguments,

@@ -13,10 +13,10 @@ const SETTLING: Duration = Duration::from_secs(30);
 /// How long a copy gets to notice that its upstream is back.
 const RECONNECTION: Duration = Duration::from_secs(60);
 /// How long the servers get to repair themselves, as the steps say.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
-pub enum Stage {
+pub(super) enum Stage {
     /// Follow these steps.
     Servers(Vec<Step>),
     /// Plan these repairs together.
@@ -64,16 +64,16 @@ pub enum StreamSources {
 
 /// The differences from their backups that repaired streams still have.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Acceptance {
-    pub labels: Vec<String>,
+pub(super) struct Acceptance {
+    pub(super) labels: Vec<String>,
     /// The arguments of `lifeboat accept`.
-    pub names: Vec<String>,
+    pub(super) names: Vec<String>,
     /// The patterns of `--accept`, for what no place can record.
-    pub dismissals: Vec<String>,
+    pub(super) dismissals: Vec<String>,
 }
 
 /// `unchanged` is the time since the recovery began, or last changed something.
-pub fn next_stage(triage: &Triage, journal: &Journal, unchanged: Duration) -> Stage {
+pub(super) fn next_stage(triage: &Triage, journal: &Journal, unchanged: Duration) -> Stage {
     let steps = &triage.server_steps;
     let remaining =
         |limit: Duration| Some(limit.saturating_sub(unchanged)).filter(|time| !time.is_zero());

@@ -3,16 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::journal_file::JournalFile;
-use super::operator::{Operator, Reply, stopped};
-use super::tasks::{Completion, Runner};
-use crate::cli::Triage as Arguments;
-use crate::command::Failure;
-use crate::exit::Exit;
-use crate::report::step_text;
-use crate::ui;
-use lifeboat_triage::internal::recovery::PATIENCE;
-use lifeboat_triage::internal::{Action, AnswerKind, Step, Task};
+use super::agenda::PATIENCE;
+use super::host::{Completion, Host, Notice, Question, RecoveryError, RecoveryOptions, Reply};
+use crate::result::{Action, AnswerKind, Step};
+use crate::task::Task;
 
 /// What has come of a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,22 +22,21 @@ pub(super) enum Progress {
     Failed,
 }
 
-pub(super) struct ServerRepairs<'a> {
-    pub(super) arguments: &'a Arguments,
-    pub(super) operator: &'a Operator,
-    pub(super) file: &'a mut JournalFile,
+pub(super) struct ServerRepairs<'a, H> {
+    pub(super) host: &'a mut H,
+    pub(super) options: &'a RecoveryOptions,
     /// The time since the recovery has last changed something.
     pub(super) unchanged: Duration,
 }
 
-impl ServerRepairs<'_> {
-    pub(super) async fn follow(&mut self, steps: Vec<Step>) -> Result<Progress, Failure> {
+impl<H: Host> ServerRepairs<'_, H> {
+    pub(super) async fn follow(&mut self, steps: Vec<Step>) -> Result<Progress, H::Error> {
         let (mut steps, mut progress) = (VecDeque::from(steps), Progress::Undecided);
         let remaining = PATIENCE.saturating_sub(self.unchanged);
         while let Some(mut step) = steps.pop_front() {
             let has_changed = matches!(progress, Progress::Changed | Progress::Answered);
             if let Some(Task::Accept(patterns)) = step.task {
-                self.file.journal.accepted.extend(patterns);
+                self.host.journal().accepted.extend(patterns);
             } else if step.action == Action::CheckNode {
                 // The other steps are for a server that has its disk.
                 if self.is_lost(&step).await? {
@@ -65,8 +58,8 @@ impl ServerRepairs<'_> {
             } else if is_about_time(&step) && !remaining.is_zero() {
                 progress = Progress::Waiting(remaining);
             } else {
-                self.show(&step)?;
-                match self.operator.decide(&step).await? {
+                self.host.tell(Notice::Step(&step))?;
+                match self.host.ask(Question::Decision(&step)).await? {
                     Reply::Answer(index) => {
                         steps = step.answers.swap_remove(index).steps.into();
                         // A decision among these steps follows from the answer.
@@ -75,7 +68,6 @@ impl ServerRepairs<'_> {
                             .map(|_| Progress::Changed);
                     }
                     Reply::LookAgain => return Ok(Progress::Answered),
-                    Reply::Stop => return Err(stopped()),
                     Reply::Yes | Reply::Lost(_) | Reply::Skip => {}
                 }
             }
@@ -83,63 +75,45 @@ impl ServerRepairs<'_> {
         Ok(progress)
     }
 
-    fn show(&self, step: &Step) -> Result<(), Failure> {
-        let shown = step.clone().without_manual_sentences();
-        self.operator.tell(&format!("\n{}", step_text(&shown)))
-    }
-
-    async fn is_lost(&mut self, step: &Step) -> Result<bool, Failure> {
-        self.show(step)?;
-        match self
-            .operator
-            .ask_about_server(step.node.as_deref().unwrap_or_default())
-            .await?
-        {
-            Reply::Lost(names) => {
-                self.file.journal.declared_lost.extend(names);
-                Ok(true)
-            }
-            Reply::Stop => Err(stopped()),
-            Reply::Yes | Reply::Answer(_) | Reply::LookAgain | Reply::Skip => Ok(false),
-        }
-    }
-
-    async fn perform(&mut self, step: &Step) -> Result<Progress, Failure> {
-        self.show(step)?;
-        if step.destructive {
-            self.operator.get_agreement("this destructive step").await?;
-        }
-        self.file.save()?;
-        let runner = Runner {
-            arguments: self.arguments,
-            operator: self.operator,
+    async fn is_lost(&mut self, step: &Step) -> Result<bool, H::Error> {
+        self.host.tell(Notice::Step(step))?;
+        let node = step.node.as_deref().unwrap_or_default();
+        let Reply::Lost(names) = self.host.ask(Question::Server(node)).await? else {
+            return Ok(false);
         };
+        self.host.journal().declared_lost.extend(names);
+        Ok(true)
+    }
+
+    async fn perform(&mut self, step: &Step) -> Result<Progress, H::Error> {
+        self.host.tell(Notice::Step(step))?;
+        if step.destructive {
+            self.host.ask(Question::Agreement).await?;
+        }
+        self.host.save_journal()?;
         let completion = match &step.task {
-            Some(Task::Run(invocation)) => runner.run(invocation).await?,
+            Some(Task::Run(invocation)) => self.host.run(invocation).await?,
             Some(Task::Request(request)) => {
-                runner
-                    .send(request, Duration::from_secs(step.repeat_seconds))
-                    .await?
+                let patience = Duration::from_secs(step.repeat_seconds);
+                self.host.send(request, patience).await?
             }
             Some(Task::AwaitCopy(directory)) => self.await_person(step, Some(directory)).await?,
             // With both options, the user has said that the server will never return.
-            None if step.action == Action::FenceNode && self.operator.has_agreed => {
-                Completion::Done
-            }
+            None if step.action == Action::FenceNode && self.options.has_agreed => Completion::Done,
             Some(Task::Accept(_)) | None => self.await_person(step, None).await?,
         };
         match completion {
             Completion::Failed(reason) if step.repeat_seconds == 0 => {
-                Err(Failure::new(Exit::Failed, reason))
+                Err(RecoveryError::FailedStep(reason).into())
             }
             Completion::Failed(reason) => {
-                ui::status(&format!("warning: {reason}; planning again"));
+                self.host.tell(Notice::FailedStep(&reason))?;
                 Ok(Progress::Failed)
             }
             Completion::Done => {
-                self.file.journal.end_step(step);
-                self.file.save()?;
-                self.operator
+                self.host.journal().end_step(step);
+                self.host.save_journal()?;
+                self.host
                     .pause(Duration::from_secs(step.wait_seconds))
                     .await?;
                 Ok(Progress::Changed)
@@ -151,14 +125,12 @@ impl ServerRepairs<'_> {
         &mut self,
         step: &Step,
         directory: Option<&str>,
-    ) -> Result<Completion, Failure> {
-        self.file
-            .journal
-            .add_replacement(step, &self.arguments.lost);
-        self.file.save()?;
-        if self.operator.await_completion(directory).await? == Reply::Stop {
-            return Err(stopped());
-        }
+    ) -> Result<Completion, H::Error> {
+        self.host
+            .journal()
+            .add_replacement(step, &self.options.lost);
+        self.host.save_journal()?;
+        self.host.ask(Question::Completion { directory }).await?;
         Ok(Completion::Done)
     }
 }

@@ -2,23 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
+use super::journal::StreamRecord;
 use lifeboat_repair::internal::{
     AccountTally, Beginning, Count, Relatives, SavedSource, SourceKind, TallyRequest,
 };
-use lifeboat_triage::internal::recovery::StreamRecord;
 
 /// What a stream is compared with.
-pub(super) struct CountRequest<'a> {
-    pub(super) stream: &'a str,
-    pub(super) record: &'a StreamRecord,
+pub struct CountRequest<'a> {
+    pub stream: &'a str,
+    pub record: &'a StreamRecord,
     /// The backups with the messages that it should have got back.
-    pub(super) backups: Vec<PathBuf>,
-    pub(super) began_ns: i64,
-    pub(super) work_directory: &'a Path,
+    pub backups: Vec<PathBuf>,
+    pub began_ns: i64,
+    pub work_directory: &'a Path,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub enum Comparison {
     AsPlanned,
     /// The stream lacks this many more messages or consumers than its plan has said.
     Lacks(u64),
@@ -27,7 +27,7 @@ pub(super) enum Comparison {
     Failed,
 }
 
-pub(super) async fn count(tallies: &AccountTally<'_>, request: CountRequest<'_>) -> Count {
+pub async fn count_restored(tallies: &AccountTally<'_>, request: CountRequest<'_>) -> Count {
     let source_of = |kind: SourceKind| {
         move |directory| SavedSource {
             kind: kind.clone(),
@@ -91,7 +91,7 @@ pub(super) async fn count(tallies: &AccountTally<'_>, request: CountRequest<'_>)
     count
 }
 
-pub(super) fn compare(count: &Count, record: &StreamRecord) -> Comparison {
+pub fn compare_with_plan(count: &Count, record: &StreamRecord) -> Comparison {
     match count.lacking().saturating_sub(record.left_out) {
         surplus @ 1.. => Comparison::Lacks(surplus),
         0 if count.has_failed() => Comparison::Failed,
