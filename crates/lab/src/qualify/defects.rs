@@ -181,7 +181,7 @@ mod tests {
             assert!(feature.is_none_or(|name| lifeboat_compare::Feature::named(name).is_some()));
             assert!(
                 entry.page.starts_with("nats-server#")
-                    || std::path::Path::new("scenarios/defects")
+                    || std::path::Path::new("../../scenarios/defects")
                         .join(&entry.page)
                         .is_file(),
                 "{}",

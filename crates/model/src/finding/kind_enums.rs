@@ -15,12 +15,12 @@ macro_rules! kinds {
 
         impl $name {
             /// The topics of all kinds.
-            pub const TOPICS: &[$crate::internal::finding::Topic] = &[$(Self::$kind.topic()),*];
+            pub const TOPICS: &[lifeboat_model::internal::finding::Topic] = &[$(Self::$kind.topic()),*];
 
             /// Returns its topic.
-            pub const fn topic(self) -> $crate::internal::finding::Topic {
+            pub const fn topic(self) -> lifeboat_model::internal::finding::Topic {
                 match self {
-                    $(Self::$kind => $crate::internal::finding::topics::$topic,)*
+                    $(Self::$kind => lifeboat_model::internal::finding::topics::$topic,)*
                 }
             }
         }

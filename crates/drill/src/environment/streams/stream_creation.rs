@@ -13,6 +13,7 @@ use crate::environment::context::DrillContext;
 use crate::environment::workload::connect;
 use crate::history::{AccountFact, Event};
 use lifeboat_client::internal::{Connection, RequestError};
+use lifeboat_model::internal::config::StreamConfig;
 use lifeboat_spec::internal::StreamSpec;
 
 /// How long a new cluster may take to create a stream.
@@ -68,7 +69,7 @@ pub(crate) async fn create_stream(
         }
         false => put_stream(connection, stream, nodes, within).await?,
     };
-    if stream.is_plain() && stream.config.contains_key("max_bytes") {
+    if stream.is_plain() && StreamConfig::of(&stream.config).max_bytes().is_some() {
         let (stream, bytes) = (
             stream.name.clone(),
             context.setup.workload.payload_bytes as u64,

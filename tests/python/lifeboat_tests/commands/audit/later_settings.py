@@ -36,5 +36,5 @@ async def removals_of_an_unknown_setting_are_undecided(path: Path) -> None:
             await servers.expect(0, audit, "a setting that this version", "ORDERS (")
         for login, incidents in (("shop", 1), ("proxy", 0)):
             await servers.run(f"backup account --repo r-{login} --context {login}")
-            points = (await servers.run(f"repo list r-{login} --json")).json
+            points = (await servers.run(f"repo list --repo r-{login} --json")).json
             assert len(points["incidents"]) == incidents, points
