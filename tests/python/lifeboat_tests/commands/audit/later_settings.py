@@ -16,6 +16,10 @@ class LaterServer(Proxy):
         return frame.replace(b'"deny_delete":false', b'"keep_latest":50000')
 
 
+def to_repository(login: str) -> str:
+    return f"backup account --repo r-{login} --context {login}"
+
+
 async def removals_of_an_unknown_setting_are_undecided(path: Path) -> None:
     async with Servers(path, accounts=("shop",)) as servers:
         shop = await start(servers)
@@ -25,7 +29,7 @@ async def removals_of_an_unknown_setting_are_undecided(path: Path) -> None:
         await shop.publish("ORDERS", 20)
         for login in ("shop", "proxy"):
             await servers.expect(0, f"backup account {login} --context {login}")
-            await servers.expect(0, f"backup account --repo r-{login} --context {login}")
+            await servers.expect(0, to_repository(login))
 
         await shop.api("STREAM.PURGE.ORDERS", {"seq": 6})
         await shop.api("STREAM.MSG.DELETE.ORDERS", {"seq": 10})
@@ -35,6 +39,6 @@ async def removals_of_an_unknown_setting_are_undecided(path: Path) -> None:
             audit = f"audit --backups {backups} --context proxy"
             await servers.expect(0, audit, "a setting that this version", "ORDERS (")
         for login, incidents in (("shop", 1), ("proxy", 0)):
-            await servers.run(f"backup account --repo r-{login} --context {login}")
-            points = (await servers.run(f"repo list --repo r-{login} --json")).json
-            assert len(points["incidents"]) == incidents, points
+            await servers.run(f"lifeboat {to_repository(login)}")
+            listing = await servers.expect(0, f"repo list --repo r-{login} --json")
+            assert len(listing.json["incidents"]) == incidents, listing
