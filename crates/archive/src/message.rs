@@ -36,7 +36,7 @@ impl<'a> Message<'a> {
         (self.headers.len() + self.payload.len()) as u64
     }
 
-    /// Returns the value of a header. The name is not case-sensitive.
+    /// Returns the value of a header. Like a server, it tells `nats-msg-id` from `Nats-Msg-Id`.
     pub fn header(&self, name: &str) -> Option<&'a str> {
         header_value(self.headers, name)
     }

@@ -15,6 +15,7 @@ use crate::probe::{ProbeMessage, is_enabled};
 use lifeboat_archive::internal::offline::is_mirror;
 use lifeboat_client::internal::{Connection, RequestError, read_messages};
 use lifeboat_engine::internal::backup::{BackupSpan, StreamBackup, find_misfits};
+use lifeboat_engine::internal::copies::SOURCE_HEADER;
 use lifeboat_model::internal::StoredMessage;
 use lifeboat_model::internal::config::StreamConfig;
 
@@ -22,8 +23,6 @@ use lifeboat_model::internal::config::StreamConfig;
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of messages that are read before and after the end of the restored stream.
 const READ_LIMIT: u64 = 1000;
-/// The header of a sourced message with its upstream and its sequence there (ADR-42).
-const SOURCE_HEADER: &str = "nats-stream-source";
 
 pub(super) struct RestoredStream {
     /// Its name in the results.
@@ -295,9 +294,7 @@ fn upstream_of(source: &str) -> &str {
 /// Returns the source of a message and its sequence there. The source consists of the upstream, the filter and the
 /// subject transform, because a stream can have several sources with the same upstream.
 fn source_of(message: &StoredMessage) -> Option<(String, u64)> {
-    let headers = String::from_utf8_lossy(&message.headers);
-    let mut lines = headers.lines().filter_map(|line| line.split_once(':'));
-    let (_, value) = lines.find(|(name, _)| name.eq_ignore_ascii_case(SOURCE_HEADER))?;
+    let value = message.header(SOURCE_HEADER)?;
     let fields: Vec<&str> = value.split_ascii_whitespace().collect();
     let (upstream, sequence) = (*fields.first()?, fields.get(1)?.parse().ok()?);
     let filter_and_transform = fields.get(2..4).unwrap_or_default().join(" ");

@@ -16,7 +16,7 @@ use lifeboat_model::internal::continuity::{EXPIRY_SKEW_NS, Fullness};
 use lifeboat_model::internal::{Sequences, count};
 
 /// The header with the time at which a scheduled message is sent (ADR-51).
-pub const SCHEDULE_HEADER: &str = "nats-schedule";
+pub const SCHEDULE_HEADER: &str = "Nats-Schedule";
 
 /// Number of messages that the server removed after the restore, by reason.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
