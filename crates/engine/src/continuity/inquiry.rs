@@ -197,6 +197,7 @@ impl<'a> Inquiry<'a> {
             .max(stream.counts.subjects);
         stream.counts = current.counts;
         stream.rules = current.rules;
+        stream.moves_creation_time = current.moves_creation_time;
         stream.allows_resets = current.allows_resets;
         stream.limits_digest = current.limits_digest;
         // Messages expire by the clock of their server.

@@ -72,6 +72,8 @@ impl Baseline {
         sighting.read_at_ns = sighting.read_at_ns.or(start.read_at_ns);
         Sighting {
             rules: start.rules.clone(),
+            max_payload: start.max_payload,
+            moves_creation_time: start.moves_creation_time,
             limits_digest: start.limits_digest.clone(),
             workers: start.workers.clone(),
             ..sighting
