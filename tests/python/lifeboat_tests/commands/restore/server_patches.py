@@ -8,6 +8,7 @@ from nats.aio.msg import Msg
 from lifeboat_tests.commands.marks import slow
 from lifeboat_tests.support.jwts import Json
 from lifeboat_tests.support.limited import ACCOUNT, read_account
+from lifeboat_tests.support.plain import until
 from lifeboat_tests.support.proxy import Proxy, Request
 from lifeboat_tests.support.restricted import RestrictedServers
 from lifeboat_tests.support.servers import Servers
@@ -107,6 +108,13 @@ async def three_nodes_load_a_new_account_before_its_restore(path: Path) -> None:
             loaded.append(response["data"]["accounts"] > 0)
         return loaded
 
+    async def expect_all_routes() -> None:
+        """Two nodes have four routes. The meta group can form before all are up."""
+        for node in servers.nodes:
+            body = {"server_name": node}
+            response = await system.request("$SYS.REQ.SERVER.PING.ROUTEZ", body)
+            assert len(response["data"]["routes"]) == 8, response
+
     async def look_before_first_request(_request: Request) -> Json | None:
         if not seen:
             seen.extend(await list_loaded())
@@ -124,6 +132,7 @@ async def three_nodes_load_a_new_account_before_its_restore(path: Path) -> None:
         for source in (f"account b/{ACCOUNT}", "system b --sys-context sys"):
             await servers.rebuild()
             system = await servers.login("sys")
+            await until(expect_all_routes)
             jwt = servers.jwts[ACCOUNT].encode()
             await system.client.request("$SYS.REQ.CLAIMS.UPDATE", jwt, 10)
             assert await list_loaded() == [False] * 3
