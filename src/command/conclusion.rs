@@ -72,10 +72,10 @@ impl<'a> Conclusion<'a> {
             let routine = findings.partition_point(|finding| finding.kind() <= Kind::Unchecked);
             let streams = findings.iter().take(routine);
             let streams: BTreeSet<_> = streams
-                .filter_map(|finding| finding.stream.as_deref())
+                .filter_map(|finding| finding.place.stream_path())
                 .collect();
             let serious = lines.split_off(routine);
-            lines = fold_equal(lines, &streams.into_iter().collect::<Vec<_>>());
+            lines = fold_equal(lines, &Vec::from_iter(streams.iter().map(String::as_str)));
             lines.extend(serious);
         }
         for line in lines {
@@ -90,7 +90,7 @@ impl<'a> Conclusion<'a> {
             json!({
                 "name": finding.topic.name(),
                 "kind": finding.kind(),
-                "stream": finding.stream,
+                "stream": finding.place.stream_path(),
                 "text": finding.text,
                 "allowed": self.allowances.covers(finding),
             })

@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 use lifeboat_engine::internal::losses::{Absence, accidents_of};
 use lifeboat_model::internal::accident::{Accident, order};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::finding::{self, Allowances, Findings, Severity, Topic, topics};
+use lifeboat_model::internal::finding::{
+    Allowances, Finding, Findings, Place, Severity, Topic, topics,
+};
 use lifeboat_triage::internal::audit::{
-    Facts, Finding, Resilience, Rules, StreamFacts, SystemAudit, SystemFinding, Unchecked, age,
-    coverage, messages_since,
+    Facts, Resilience, Rules, StreamFacts, SystemAudit, Unchecked, age, coverage, messages_since,
 };
 
 /// A finished audit.
@@ -26,7 +27,7 @@ pub(crate) struct AuditView<'a> {
 pub(crate) struct AuditReport<'a> {
     pub(crate) view: &'a AuditView<'a>,
     /// Ordered by severity.
-    pub(super) rows: Vec<Row<'a>>,
+    pub(super) rows: Vec<Row>,
     /// Only in the audit of a system, whose `view` has no streams.
     pub(super) system: Option<&'a SystemAudit>,
     accounts: Vec<(&'a str, &'a AuditView<'a>)>,
@@ -35,74 +36,79 @@ pub(crate) struct AuditReport<'a> {
     pub(super) allowances: Allowances,
 }
 
-#[derive(Serialize)]
-pub(super) struct Row<'a> {
-    pub(super) severity: Severity,
-    pub(super) kind: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) account: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) stream: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) consumer: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) node: Option<&'a str>,
-    pub(super) detail: &'a str,
+/// A finding, and how the report counts it.
+pub(super) struct Row {
+    pub(super) finding: Finding,
     /// Whether data is gone already.
-    #[serde(skip)]
     pub(super) is_loss: bool,
-    /// Whether it is a repair that is running, or a loss that can have a harmless explanation.
-    #[serde(skip)]
-    pub(super) is_undecided: bool,
-    #[serde(skip)]
-    topic: Topic,
     /// Whether `--allow` accepts it. It is a note then.
-    #[serde(rename = "allowed", skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_allowed: bool,
 }
 
-impl Row<'_> {
-    /// Returns `ACCOUNT/STREAM`, without the parts that it lacks.
-    pub(super) fn path(&self) -> String {
-        let parts: Vec<_> = self.account.into_iter().chain(self.stream).collect();
-        parts.join("/")
+#[derive(Serialize)]
+struct RowJson<'a> {
+    severity: Severity,
+    kind: &'a str,
+    #[serde(flatten)]
+    place: &'a Place,
+    detail: &'a str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    allowed: bool,
+}
+
+impl Row {
+    fn of_risk(finding: &Finding) -> Self {
+        Self {
+            finding: finding.clone(),
+            is_loss: false,
+            is_allowed: false,
+        }
     }
 
-    fn finding(&self, topic: Topic) -> finding::Finding {
-        finding::Finding::new(topic, self.detail).of_stream(&self.path())
+    fn of_loss(absence: &Absence) -> Self {
+        Self {
+            finding: absence.finding(),
+            is_loss: true,
+            is_allowed: false,
+        }
+    }
+
+    pub(super) fn severity(&self) -> Severity {
+        if self.is_allowed {
+            Severity::Note
+        } else {
+            self.finding.severity
+        }
+    }
+
+    /// Whether it is a repair that is running, or a loss that can have a harmless explanation.
+    pub(super) fn is_undecided(&self) -> bool {
+        let can_change = self.is_loss || self.finding.topic == topics::UNDER_REPLICATED;
+        can_change && !self.is_allowed && self.finding.severity < Severity::Critical
+    }
+
+    /// Returns the finding as `--allow` sees it. A pattern can also name the account of a finding that has no stream.
+    fn allowable(&self, topic: Topic) -> Finding {
+        Finding::new(topic, &self.finding.text).of_stream(&self.finding.place.path())
+    }
+
+    fn json(&self) -> RowJson<'_> {
+        RowJson {
+            severity: self.severity(),
+            kind: self.finding.topic.name(),
+            place: &self.finding.place,
+            detail: &self.finding.text,
+            allowed: self.is_allowed,
+        }
     }
 }
 
 impl<'a> AuditReport<'a> {
     pub(crate) fn new(view: &'a AuditView<'a>, absences: &'a [Absence]) -> Self {
-        let losses = absences.iter().map(|one| Row {
-            severity: one.severity,
-            kind: one.kind.to_string(),
-            account: None,
-            stream: Some(&one.stream),
-            consumer: one.consumer.as_deref(),
-            node: None,
-            detail: &one.detail,
-            is_loss: true,
-            is_undecided: one.severity < Severity::Critical,
-            topic: one.kind.topic(),
-            is_allowed: false,
-        });
-        let findings = view.findings.iter().map(|one| Row {
-            severity: one.severity,
-            kind: one.kind.to_string(),
-            account: None,
-            stream: one.stream.as_deref(),
-            consumer: one.consumer.as_deref(),
-            node: one.node.as_deref(),
-            detail: &one.detail,
-            is_loss: false,
-            is_undecided: one.is_undecided(),
-            topic: one.kind.topic(),
-            is_allowed: false,
-        });
+        let findings = view.findings.iter().map(Row::of_risk);
+        let losses = absences.iter().map(Row::of_loss);
         let mut rows: Vec<_> = findings.chain(losses).collect();
-        rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
+        rows.sort_by_key(|row| std::cmp::Reverse(row.severity()));
         Self {
             view,
             rows,
@@ -122,7 +128,7 @@ impl<'a> AuditReport<'a> {
         for ((name, account), view) in system.accounts.iter().zip(views) {
             let rows = Self::new(view, &account.absences).rows.into_iter();
             self.rows.extend(rows.map(|row| Row {
-                account: Some(name),
+                finding: row.finding.of_account(name),
                 ..row
             }));
             self.accounts.push((name, view));
@@ -132,35 +138,22 @@ impl<'a> AuditReport<'a> {
         self.with_system(&system.findings)
     }
 
-    pub(crate) fn with_system(mut self, findings: &'a [SystemFinding]) -> Self {
-        self.rows.extend(findings.iter().map(|one| Row {
-            severity: one.severity,
-            kind: one.kind.to_string(),
-            account: one.account.as_deref(),
-            stream: one.stream.as_deref(),
-            consumer: None,
-            node: Some(&*one.node).filter(|node| !node.is_empty()),
-            detail: &one.detail,
-            is_loss: false,
-            is_undecided: false,
-            topic: one.kind.topic(),
-            is_allowed: false,
-        }));
-        self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
+    pub(crate) fn with_system(mut self, findings: &[Finding]) -> Self {
+        self.rows.extend(findings.iter().map(Row::of_risk));
+        self.rows
+            .sort_by_key(|row| std::cmp::Reverse(row.severity()));
         self
     }
 
     /// Turns the findings that the user accepts into notes.
     pub(crate) fn allowing(mut self, allowances: &Allowances) -> Self {
         for row in &mut self.rows {
-            let is_covered = |topic| allowances.covers(&row.finding(topic));
-            if is_covered(row.topic) || (row.is_undecided && is_covered(topics::UNDECIDED)) {
-                row.severity = Severity::Note;
-                row.is_undecided = false;
-                row.is_allowed = true;
-            }
+            let is_covered = |topic| allowances.covers(&row.allowable(topic));
+            row.is_allowed = is_covered(row.finding.topic)
+                || (row.is_undecided() && is_covered(topics::UNDECIDED));
         }
-        self.rows.sort_by_key(|row| std::cmp::Reverse(row.severity));
+        self.rows
+            .sort_by_key(|row| std::cmp::Reverse(row.severity()));
         self.allowances.clone_from(allowances);
         self
     }
@@ -170,10 +163,10 @@ impl<'a> AuditReport<'a> {
     pub(crate) fn findings(&self, least: Option<Severity>) -> Findings {
         let rows = self.rows.iter().filter(|row| !row.is_allowed);
         let findings = rows.filter_map(|row| {
-            if row.severity >= least? {
-                Some(row.finding(row.topic))
+            if row.severity() >= least? {
+                Some(row.allowable(row.finding.topic))
             } else {
-                row.is_undecided.then(|| row.finding(topics::UNDECIDED))
+                row.is_undecided().then(|| row.allowable(topics::UNDECIDED))
             }
         });
         let unchecked = self.unchecked();
@@ -199,7 +192,7 @@ impl<'a> AuditReport<'a> {
     pub(super) fn count(&self, severity: Severity) -> u64 {
         self.rows
             .iter()
-            .filter(|row| row.severity == severity)
+            .filter(|row| row.severity() == severity)
             .count() as u64
     }
 
@@ -255,7 +248,7 @@ impl<'a> AuditReport<'a> {
             "warnings": self.count(Severity::Warning),
             "notes": self.count(Severity::Note),
             "accidents": self.accidents(),
-            "findings": self.rows,
+            "findings": Vec::from_iter(self.rows.iter().map(Row::json)),
             "streams": streams.collect::<Vec<_>>(),
             "consumers": self.consumers(),
             "unchecked": self.unchecked(),

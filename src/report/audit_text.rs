@@ -26,7 +26,7 @@ impl AuditReport<'_> {
     pub(crate) fn passed_text(&self) -> String {
         let alarms = self
             .rows
-            .partition_point(|row| row.severity > Severity::Note);
+            .partition_point(|row| row.severity() > Severity::Note);
         let (alarms, notes) = self.rows.split_at(alarms);
         let mut details = finding_lines(notes, Detail::Brief);
         details.extend(self.system.into_iter().flat_map(quorum_lines));
@@ -41,9 +41,9 @@ impl AuditReport<'_> {
         let critical = self
             .rows
             .iter()
-            .filter(|row| row.severity == Severity::Critical);
+            .filter(|row| row.severity() == Severity::Critical);
         let (losses, risks): (Vec<_>, Vec<_>) = critical.partition(|row| row.is_loss);
-        let undecided = self.rows.iter().filter(|row| row.is_undecided);
+        let undecided = self.rows.iter().filter(|row| row.is_undecided());
         let (doubts, repairs): (Vec<_>, Vec<_>) = undecided.partition(|row| row.is_loss);
         let mut gaps = self.unchecked();
         gaps.retain(|check| check.is_open(&self.allowances));
@@ -85,22 +85,28 @@ impl AuditReport<'_> {
     }
 }
 
-fn list_places(rows: &[&Row<'_>]) -> String {
-    let places = rows.iter().map(|row| match row.stream {
-        Some(_) => row.path(),
-        None => row.node.or(row.account).unwrap_or("the cluster").to_owned(),
+fn list_places(rows: &[&Row]) -> String {
+    let places = rows.iter().map(|row| {
+        let place = &row.finding.place;
+        let name = place
+            .stream_path()
+            .or_else(|| place.node.clone())
+            .or_else(|| place.account.clone());
+        name.unwrap_or_else(|| String::from("the cluster"))
     });
     list_names(places.collect::<BTreeSet<_>>())
 }
 
 /// Streams with the same risk and the same figures share a line. Each loss has its own.
-fn finding_lines(rows: &[Row<'_>], detail: Detail) -> Vec<String> {
+fn finding_lines(rows: &[Row], detail: Detail) -> Vec<String> {
     let groups = rows.chunk_by(|row, next| row.is_loss == next.is_loss);
     let lines = groups.flat_map(|group| {
         let foldable = group
             .iter()
-            .filter(|row| detail == Detail::Brief && row.stream.is_some() && !row.is_loss);
-        let paths: BTreeSet<_> = foldable.map(Row::path).collect();
+            .filter(|row| detail == Detail::Brief && !row.is_loss);
+        let paths: BTreeSet<_> = foldable
+            .filter_map(|row| row.finding.place.stream_path())
+            .collect();
         let paths: Vec<_> = paths.iter().map(String::as_str).collect();
         fold_equal(group.iter().map(finding_line), &paths)
     });
@@ -170,17 +176,22 @@ fn quorum_lines(system: &SystemAudit) -> Vec<String> {
         .collect()
 }
 
-fn finding_line(finding: &Row<'_>) -> String {
-    let path = finding.path();
-    let subject = match finding.consumer {
+fn finding_line(row: &Row) -> String {
+    let finding = &row.finding;
+    let path = finding.place.path();
+    let subject = match &finding.place.consumer {
         _ if path.is_empty() => path,
         Some(consumer) => format!(" {path} > {consumer}"),
         None => format!(" {path}"),
     };
-    let label = if finding.is_allowed {
+    let label = if row.is_allowed {
         "allowed"
     } else {
         finding.severity.name()
     };
-    format!("{label:8} {}{subject}: {}", finding.kind, finding.detail)
+    format!(
+        "{label:8} {}{subject}: {}",
+        finding.topic.name(),
+        finding.text
+    )
 }

@@ -287,16 +287,16 @@ fn add_findings(metrics: &mut Metrics, report: &AuditReport<'_>) {
         set(&totals, &labels, count(report.count(severity)));
     }
     let details = metrics.numbers("finding", "A finding");
-    for finding in &report.rows {
-        let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
+    for row in &report.rows {
+        let place = row.finding.place.clone();
         let mut labels = vec![
-            ("severity", finding.severity.name().to_owned()),
-            ("kind", finding.kind.clone()),
-            ("stream", text(finding.stream)),
-            ("consumer", text(finding.consumer)),
-            ("node", text(finding.node)),
+            ("severity", row.severity().name().to_owned()),
+            ("kind", row.finding.topic.name().to_owned()),
+            ("stream", place.stream.unwrap_or_default()),
+            ("consumer", place.consumer.unwrap_or_default()),
+            ("node", place.node.unwrap_or_default()),
         ];
-        labels.extend(finding.account.map(|name| ("account", name.to_owned())));
+        labels.extend(place.account.map(|name| ("account", name)));
         set(&details, &labels, 1.0);
     }
 }

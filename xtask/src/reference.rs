@@ -9,7 +9,6 @@ use lifeboat_lab::internal::scenario::{
     FieldDocumentation, StepDocumentation, ValueKind, describe_steps, describe_tables,
 };
 use lifeboat_model::internal::finding::{Topic, topics};
-use lifeboat_triage::internal::audit;
 
 use crate::markdown::{code, table};
 
@@ -51,11 +50,7 @@ pub(crate) fn findings() -> String {
 
 /// The findings of audits as a Markdown table.
 pub(crate) fn audit_findings() -> String {
-    let groups = [
-        audit::Kind::TOPICS,
-        AbsenceKind::TOPICS,
-        audit::SystemKind::TOPICS,
-    ];
+    let groups = [topics::OF_STREAMS, AbsenceKind::TOPICS, topics::OF_SERVERS];
     let topics = groups.into_iter().flatten();
     let rows = topics.map(|topic| [code(topic.name()), topic.meaning().to_owned()]);
     table(&["finding", "meaning"], rows)

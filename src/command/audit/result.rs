@@ -10,8 +10,8 @@ use crate::command::report_files::MetricsFile;
 use crate::exit::Exit;
 use crate::report::{AuditReport, Detail};
 use crate::ui;
-use lifeboat_model::internal::finding::Severity;
-use lifeboat_triage::internal::audit::{Facts, Finding, Rules, allow_single_replicas, check};
+use lifeboat_model::internal::finding::{Finding, Severity};
+use lifeboat_triage::internal::audit::{Facts, Rules, allow_single_replicas, check};
 
 pub(super) fn rules_of(options: &Audit) -> Rules {
     Rules {

@@ -39,10 +39,7 @@ pub(super) fn of_account_report(report: &AccountReport) -> Findings {
 pub(super) fn of_system_report(report: &SystemReport) -> Findings {
     let mut findings = of_defects(&report.defects);
     for (account, report) in &report.accounts {
-        for mut finding in of_account_report(report).prefixed(&format!("account {account}")) {
-            finding.stream = finding.stream.map(|stream| format!("{account}/{stream}"));
-            findings.push(finding);
-        }
+        findings.extend(of_account_report(report).in_account(account));
     }
     findings
 }

@@ -4,7 +4,8 @@ use std::fs;
 
 use lifeboat_harness::StoreArea;
 use lifeboat_model::internal::NameFilter;
-use lifeboat_triage::internal::audit::{Kind, Rules, check, observe};
+use lifeboat_model::internal::finding::topics;
+use lifeboat_triage::internal::audit::{Rules, check, observe};
 use serde_json::json;
 
 use crate::support::context::{STREAM, TestContext};
@@ -79,9 +80,9 @@ async fn a_consumer_that_follows_a_busy_stream_is_not_ahead() {
             let facts = facts.unwrap();
             assert_eq!(facts.streams[0].consumers.len(), 1);
             let findings = check(&facts, &rules);
-            let mut kinds = findings.iter().map(|finding| finding.kind);
+            let mut found = findings.iter().map(|finding| finding.topic);
             assert!(
-                kinds.all(|kind| kind != Kind::ConsumerAhead),
+                found.all(|topic| topic != topics::CONSUMER_AHEAD),
                 "{findings:?}"
             );
         }

@@ -10,7 +10,7 @@ use super::remainder::Remainder;
 use crate::continuity::concealed;
 use lifeboat_model::internal::Origin;
 use lifeboat_model::internal::accident::{Accident, order};
-use lifeboat_model::internal::finding::{Severity, kinds};
+use lifeboat_model::internal::finding::{Finding, Severity, kinds};
 
 kinds! {
     /// What an account lacks of its backups.
@@ -97,6 +97,13 @@ impl Absence {
             self.severity = Severity::Warning;
         }
         self
+    }
+
+    /// Returns what an audit reports about it.
+    pub fn finding(&self) -> Finding {
+        let mut finding = Finding::rated(self.severity, self.kind.topic(), &self.detail);
+        finding.place.consumer.clone_from(&self.consumer);
+        finding.of_stream(&self.stream)
     }
 
     /// Whether the stream, or at least half of its saved messages, is gone.

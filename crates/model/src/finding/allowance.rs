@@ -5,9 +5,10 @@ use std::str::FromStr;
 
 use glob::Pattern;
 
-use super::list::{Finding, Findings};
+use super::list::Findings;
 use super::topic::{Kind, Topic};
 use super::topics;
+use super::value::Finding;
 use crate::text::did_you_mean;
 
 /// Accepts a topic for all streams (`no-streams`), or for those that match a pattern (`messages-gone:CARTS_*`).
@@ -66,10 +67,9 @@ impl fmt::Display for Allowance {
 impl Allowance {
     fn covers(&self, finding: &Finding) -> bool {
         let matches_stream = |pattern: &Pattern| {
-            finding.stream.as_deref().is_some_and(|path| {
-                let name = path.rsplit_once('/').map_or(path, |(_account, name)| name);
-                pattern.matches(path) || pattern.matches(name)
-            })
+            let place = &finding.place;
+            (place.stream.as_deref())
+                .is_some_and(|name| pattern.matches(name) || pattern.matches(&place.path()))
         };
         self.topic == finding.topic && self.streams.as_ref().is_none_or(matches_stream)
     }

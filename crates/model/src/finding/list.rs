@@ -1,58 +1,7 @@
-//! Findings, and the list in which a command collects them.
-
-use std::fmt;
+//! The list in which a command collects its findings.
 
 use super::topic::{Kind, Topic};
-
-/// Something that a command has found.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
-    /// What it is about.
-    pub topic: Topic,
-    /// The stream that it concerns, as the output names it.
-    pub stream: Option<String>,
-    /// The sentence for the user.
-    pub text: String,
-}
-
-impl Finding {
-    /// Creates a finding that concerns no particular stream.
-    pub fn new(topic: Topic, text: impl Into<String>) -> Self {
-        Self {
-            topic,
-            stream: None,
-            text: text.into(),
-        }
-    }
-
-    /// Says which stream the finding concerns.
-    #[must_use]
-    pub fn of_stream(mut self, stream: &str) -> Self {
-        self.stream = Some(stream.to_owned());
-        self
-    }
-
-    /// Turns the finding of an account into one of its system, which names streams as `shop/ORDERS`.
-    #[must_use]
-    pub fn in_account(self, account: &str) -> Self {
-        Self {
-            topic: self.topic,
-            stream: self.stream.map(|stream| format!("{account}/{stream}")),
-            text: format!("account {account}: {}", self.text),
-        }
-    }
-
-    /// Returns the kind of its topic.
-    pub fn kind(&self) -> Kind {
-        self.topic.kind()
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
+use super::value::Finding;
 
 /// Findings, in the order in which they were found.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

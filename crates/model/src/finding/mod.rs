@@ -6,12 +6,16 @@
 mod allowance;
 mod kind_enums;
 mod list;
+mod place;
 mod severity;
 mod topic;
 pub mod topics;
+mod value;
 
 pub use crate::kinds;
 pub use allowance::{Allowance, Allowances};
-pub use list::{Finding, Findings};
+pub use list::Findings;
+pub use place::Place;
 pub use severity::Severity;
 pub use topic::{Kind, Topic};
+pub use value::Finding;

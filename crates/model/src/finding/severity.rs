@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use super::topic::Kind;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
@@ -14,6 +16,14 @@ pub enum Severity {
 }
 
 impl Severity {
+    pub(super) fn of(kind: Kind) -> Self {
+        match kind {
+            Kind::Information => Self::Note,
+            Kind::Unchecked => Self::Warning,
+            Kind::Loss | Kind::Incomplete | Kind::Harm | Kind::Obstacle => Self::Critical,
+        }
+    }
+
     /// Parses the name of a severity.
     pub fn named(name: &str) -> Option<Self> {
         let all = [Self::Note, Self::Warning, Self::Critical];

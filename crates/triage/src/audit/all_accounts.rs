@@ -17,7 +17,6 @@ use super::restarts::{find_login_gap, read_settings, starts_of};
 use super::settling::PACE;
 use super::stalls::{Stalls, note_stalls};
 use super::surveyed::{find_stalled_link, is_settled, stream_facts};
-use super::system::SystemFinding;
 use super::system_backups::{NO_BACKUP, SavedAccount, SystemBackups};
 use super::text::names;
 use super::tiers::TierCheck;
@@ -29,6 +28,7 @@ use lifeboat_engine::internal::losses::{Absence, AbsenceKind, REGROWN, Reader, S
 use lifeboat_engine::internal::survey::{
     Health, Observation, Observer, Pace, Quorum, Survey, SystemConnection,
 };
+use lifeboat_model::internal::finding::Finding;
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// The time that is planned for each survey, and for the imports.
@@ -44,7 +44,7 @@ pub struct SystemAudit {
     /// The facts that belong to no account. They have no streams.
     pub facts: Facts,
     /// The findings about servers, quorums and spares.
-    pub findings: Vec<SystemFinding>,
+    pub findings: Vec<Finding>,
     /// The meta group. A standalone server has none.
     pub meta_group: Option<Quorum>,
 }

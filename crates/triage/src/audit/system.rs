@@ -6,58 +6,22 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use serde::Serialize;
 
 use super::facts::{Facts, StreamFacts};
 use super::settling::PACE;
 use lifeboat_client::internal::{Connection, MetaGroup, PeerInfo, RequestError};
 use lifeboat_engine::internal::survey::{Quorum, Watched, watch};
-use lifeboat_model::internal::finding::{Severity, kinds};
+use lifeboat_model::internal::finding::{Finding, Severity, topics};
 
 /// A leader hears from its followers every second. Servers mark a killed one as offline only after minutes.
 const MAX_SILENCE: Duration = Duration::from_secs(10);
-
-kinds! {
-    /// What is wrong with the servers as a whole. These findings are beside those of [`Kind`](super::Kind).
-    SystemKind {
-        MetaMemberGone = META_MEMBER_GONE,
-        NoMetaLeader = NO_META_LEADER,
-        JetstreamOff = JETSTREAM_OFF,
-        StorageFull = STORAGE_FULL,
-        AccountMissing = ACCOUNT_MISSING,
-        ReplicaStopped = REPLICA_STOPPED,
-        QuorumAtRisk = QUORUM_AT_RISK,
-        NoSpare = NO_SPARE,
-        JwtOutdated = JWT_OUTDATED,
-        WriteFailed = WRITE_FAILED,
-    }
-}
-
-/// A finding about a server.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct SystemFinding {
-    /// The severity.
-    pub severity: Severity,
-    /// The kind.
-    pub kind: SystemKind,
-    /// The server. It is empty if the finding concerns none.
-    pub node: String,
-    /// The name of the account, if the finding concerns one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub account: Option<String>,
-    /// The stream, if the finding concerns one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stream: Option<String>,
-    /// A description for users.
-    pub detail: String,
-}
 
 /// Checks the meta group of an account's servers through the `system` account. If it can't, the `facts` say so.
 pub async fn check_system(
     connection: &Connection,
     system: &Connection,
     facts: &mut Facts,
-) -> Vec<SystemFinding> {
+) -> Vec<Finding> {
     // The facts already say that the system account has not responded.
     if facts.sync_delays.is_none() {
         return Vec::new();
@@ -114,32 +78,19 @@ fn is_gone(member: &PeerInfo) -> bool {
     member.offline || member.last_seen().is_none_or(|time| time > MAX_SILENCE)
 }
 
-fn find_gone(group: &MetaGroup) -> Vec<SystemFinding> {
+fn find_gone(group: &MetaGroup) -> Vec<Finding> {
     let (gone, responding): (Vec<_>, Vec<_>) = group.followers.iter().partition(|one| is_gone(one));
     let quorum = Quorum::new(group.size, responding.len() + 1);
     gone.into_iter()
-        .map(|member| SystemFinding::member_gone(&member.name, quorum))
+        .map(|member| describe_gone_member(&member.name, quorum))
         .collect()
 }
 
-impl SystemFinding {
-    pub(super) fn new(severity: Severity, kind: SystemKind, node: &str, detail: String) -> Self {
-        Self {
-            severity,
-            kind,
-            node: node.to_owned(),
-            account: None,
-            stream: None,
-            detail,
-        }
-    }
-
-    pub(super) fn member_gone(node: &str, group: Quorum) -> Self {
-        let (members, needed, margin) = (group.members, group.needed, group.margin());
-        let detail = format!(
-            "{node} does not respond, but is one of the {members} members of the meta group, which needs {needed} and \
-             {margin}; start it, or remove it if it will not return"
-        );
-        Self::new(Severity::Warning, SystemKind::MetaMemberGone, node, detail)
-    }
+pub(super) fn describe_gone_member(node: &str, group: Quorum) -> Finding {
+    let (members, needed, margin) = (group.members, group.needed, group.margin());
+    let detail = format!(
+        "{node} does not respond, but is one of the {members} members of the meta group, which needs {needed} and \
+         {margin}; start it, or remove it if it will not return"
+    );
+    Finding::rated(Severity::Warning, topics::META_MEMBER_GONE, detail).on_node(node)
 }

@@ -11,13 +11,12 @@ use time::macros::datetime;
 use super::checks::check::check;
 use super::coverage::{BackupCoverage, coverage, messages_since};
 use super::facts::{Facts, StreamFacts};
-use super::finding::{Finding, Kind};
 use super::rules::Rules;
 use super::upstreams::{MirrorProgress, Upstream};
 use lifeboat_client::internal::{ReplicaState, UpstreamInfo};
 use lifeboat_engine::internal::losses::{Backup, Backups};
 use lifeboat_engine::internal::survey::Replica;
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, Topic, topics};
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 
@@ -86,14 +85,14 @@ fn with_backup(mut facts: Facts, hours: i64, last_sequence: u64) -> Facts {
     facts
 }
 
-fn kinds(findings: &[Finding]) -> Vec<(Severity, Kind)> {
+fn kinds(findings: &[Finding]) -> Vec<(Severity, Topic)> {
     let findings = findings.iter();
     findings
-        .map(|finding| (finding.severity, finding.kind))
+        .map(|finding| (finding.severity, finding.topic))
         .collect()
 }
 
-fn check_kinds(facts: &Facts) -> Vec<(Severity, Kind)> {
+fn check_kinds(facts: &Facts) -> Vec<(Severity, Topic)> {
     kinds(&check(facts, &rules(None)))
 }
 
@@ -109,25 +108,25 @@ fn healthy_stream_has_no_findings() {
 #[test]
 fn single_replica_is_critical_without_a_fresh_backup() {
     let single = || facts(stream(1, &json!([])));
-    let critical = (Severity::Critical, Kind::R1Stream);
+    let critical = (Severity::Critical, topics::R1_STREAM);
     assert_eq!(check_kinds(&single()), [critical]);
     let covered = with_backup(single(), 25, 7);
     let found = check(&covered, &rules(None));
-    assert_eq!(kinds(&found), [(Severity::Warning, Kind::R1Stream)]);
-    assert_eq!(found[0].node.as_deref(), Some("n1"));
+    assert_eq!(kinds(&found), [(Severity::Warning, topics::R1_STREAM)]);
+    assert_eq!(found[0].place.node.as_deref(), Some("n1"));
     assert_eq!(
-        found[0].detail,
+        found[0].text,
         "only copy is on n1: lost with its disk; 10 messages, 1000 B; a backup 1d 1h old, 5 messages since"
     );
     let day = rules(Some(Duration::from_secs(24 * 3600)));
     assert_eq!(
         kinds(&check(&covered, &day)),
-        [critical, (Severity::Warning, Kind::BackupStale)]
+        [critical, (Severity::Warning, topics::BACKUP_STALE)]
     );
     let day_and_more = rules(Some(Duration::from_secs(26 * 3600)));
     assert_eq!(
         kinds(&check(&covered, &day_and_more)),
-        [(Severity::Warning, Kind::R1Stream)]
+        [(Severity::Warning, topics::R1_STREAM)]
     );
 }
 
@@ -137,8 +136,8 @@ fn backup_ahead_of_its_stream_does_not_lower_the_severity() {
     assert_eq!(
         check_kinds(&ahead),
         [
-            (Severity::Critical, Kind::R1Stream),
-            (Severity::Warning, Kind::BackupAhead)
+            (Severity::Critical, topics::R1_STREAM),
+            (Severity::Warning, topics::BACKUP_AHEAD)
         ]
     );
     let covered = coverage(&ahead, &ahead.streams[0], &rules(None));
@@ -151,17 +150,17 @@ fn reports_a_stream_that_is_younger_than_its_backup() {
     let month_old = with_backup(facts(healthy_stream()), 24 * 31, 7);
     assert_eq!(
         check_kinds(&month_old),
-        [(Severity::Warning, Kind::BackupOfEarlierStream)]
+        [(Severity::Warning, topics::BACKUP_OF_EARLIER_STREAM)]
     );
     let single = with_backup(facts(stream(1, &json!([]))), 24 * 31, 7);
-    assert!(check_kinds(&single).contains(&(Severity::Critical, Kind::R1Stream)));
+    assert!(check_kinds(&single).contains(&(Severity::Critical, topics::R1_STREAM)));
     // A restored stream has messages that are older than itself.
     let mut restored = month_old;
     let info = restored.streams[0].info.as_mut().unwrap();
     info.state.first_ts = Some(NOW - Duration::from_secs(24 * 3600 * 60));
     assert_eq!(
         check_kinds(&restored),
-        [(Severity::Warning, Kind::BackupStale)]
+        [(Severity::Warning, topics::BACKUP_STALE)]
     );
 }
 
@@ -176,7 +175,7 @@ fn backup_is_stale_after_a_week_if_its_stream_has_newer_messages() {
     };
     assert_eq!(found(6, 11), []);
     assert_eq!(found(8, 12), []);
-    assert_eq!(found(8, 11), [(Severity::Warning, Kind::BackupStale)]);
+    assert_eq!(found(8, 11), [(Severity::Warning, topics::BACKUP_STALE)]);
 }
 
 #[test]
@@ -185,15 +184,15 @@ fn memory_streams_depend_on_replicas_and_backups() {
     let single = memory(stream(1, &json!([])));
     assert_eq!(
         check_kinds(&single),
-        [(Severity::Critical, Kind::MemoryStream)]
+        [(Severity::Critical, topics::MEMORY_STREAM)]
     );
     assert_eq!(
         check_kinds(&memory(healthy_stream())),
-        [(Severity::Warning, Kind::MemoryStream)]
+        [(Severity::Warning, topics::MEMORY_STREAM)]
     );
     assert_eq!(
         check_kinds(&with_backup(memory(healthy_stream()), 1, 12)),
-        [(Severity::Note, Kind::MemoryStream)]
+        [(Severity::Note, topics::MEMORY_STREAM)]
     );
 }
 
@@ -210,24 +209,24 @@ fn reports_unhealthy_replicas_by_node() {
     let found = check(&facts(group), &rules(None));
     let nodes: Vec<_> = found
         .iter()
-        .map(|finding| (finding.kind, finding.node.as_deref()))
+        .map(|finding| (finding.topic, finding.place.node.as_deref()))
         .collect();
     assert_eq!(
         nodes,
         [
-            (Kind::UnderReplicated, None),
-            (Kind::UnderReplicated, Some("n3")),
-            (Kind::ReplicaOffline, Some("n2")),
-            (Kind::ReplicaBehind, Some("n3")),
-            (Kind::ReplicaBehind, Some("n4")),
+            (topics::UNDER_REPLICATED, None),
+            (topics::UNDER_REPLICATED, Some("n3")),
+            (topics::REPLICA_OFFLINE, Some("n2")),
+            (topics::REPLICA_BEHIND, Some("n3")),
+            (topics::REPLICA_BEHIND, Some("n4")),
         ]
     );
-    assert!(found[0].detail.starts_with("4 of 5 replicas"));
-    assert!(found[4].detail.ends_with("2 operations behind"));
+    assert!(found[0].text.starts_with("4 of 5 replicas"));
+    assert!(found[4].text.ends_with("2 operations behind"));
     let two = stream(2, &json!([{ "name": "n2", "current": true }]));
     assert_eq!(
         check_kinds(&facts(two)),
-        [(Severity::Warning, Kind::R2Stream)]
+        [(Severity::Warning, topics::R2_STREAM)]
     );
 }
 
@@ -239,7 +238,7 @@ fn unavailable_stream_is_critical_even_with_a_backup() {
     let leaderless = with_backup(facts(leaderless), 1, 12);
     assert_eq!(
         check_kinds(&leaderless),
-        [(Severity::Critical, Kind::NoLeader)]
+        [(Severity::Critical, topics::NO_LEADER)]
     );
     let unresponsive = StreamFacts {
         name: String::from("S"),
@@ -250,9 +249,9 @@ fn unavailable_stream_is_critical_even_with_a_backup() {
     let found = check(&with_backup(facts(unresponsive), 1, 12), &rules(None));
     assert_eq!(
         kinds(&found),
-        [(Severity::Critical, Kind::StreamUnreachable)]
+        [(Severity::Critical, topics::STREAM_UNREACHABLE)]
     );
-    assert_eq!(found[0].node.as_deref(), Some("n2"));
+    assert_eq!(found[0].place.node.as_deref(), Some("n2"));
 }
 
 /// Compares the replicas of a stream twice. The replica on n3 has this many of the ten messages, or is missing.
@@ -278,13 +277,13 @@ fn with_n3_messages(mut stream: StreamFacts, messages: Option<u64>) -> StreamFac
 
 #[test]
 fn incomplete_replica_reported_as_current_is_critical_without_a_backup() {
-    let unequal = Kind::ReplicaDivergence;
+    let unequal = topics::REPLICA_DIVERGENCE;
     let found = check(
         &facts(with_n3_messages(healthy_stream(), Some(8))),
         &rules(None),
     );
     assert_eq!(kinds(&found), [(Severity::Critical, unequal)]);
-    assert_eq!(found[0].node.as_deref(), Some("n3"));
+    assert_eq!(found[0].place.node.as_deref(), Some("n3"));
     let covered = with_backup(facts(with_n3_messages(healthy_stream(), Some(8))), 1, 12);
     assert_eq!(check_kinds(&covered), [(Severity::Warning, unequal)]);
     // A replica whose stream was deleted from its disk has no messages.
@@ -294,7 +293,7 @@ fn incomplete_replica_reported_as_current_is_critical_without_a_backup() {
     );
     assert_eq!(kinds(&found), [(Severity::Critical, unequal)]);
     assert!(
-        found[0].detail.contains("on n3 has no messages;"),
+        found[0].text.contains("on n3 has no messages;"),
         "{found:?}"
     );
     assert_eq!(
@@ -310,8 +309,8 @@ fn incomplete_replica_reported_as_current_is_critical_without_a_backup() {
         check_kinds(&facts(with_n3_messages(behind, Some(8)))),
         [
             (Severity::Warning, unequal),
-            (Severity::Warning, Kind::UnderReplicated),
-            (Severity::Warning, Kind::ReplicaBehind)
+            (Severity::Warning, topics::UNDER_REPLICATED),
+            (Severity::Warning, topics::REPLICA_BEHIND)
         ]
     );
 }
@@ -332,10 +331,10 @@ fn replicas_within_the_thresholds_are_accepted() {
         };
         let findings = check(&facts, &rules);
         let found = findings.into_iter();
-        let found = found.map(|finding| (finding.kind, finding.node.unwrap_or_default()));
+        let found = found.map(|finding| (finding.topic, finding.place.node.unwrap_or_default()));
         found.collect::<Vec<_>>()
     };
-    let (behind, silent) = (Kind::ReplicaBehind, Kind::ReplicaUnresponsive);
+    let (behind, silent) = (topics::REPLICA_BEHIND, topics::REPLICA_UNRESPONSIVE);
     let [n2, n3] = ["n2", "n3"].map(String::from);
     // A leader that was elected after a replica failed has never heard from it.
     let followers = json!([{ "name": "n2", "current": false, "lag": 1, "active": 0 }]);
@@ -346,7 +345,7 @@ fn replicas_within_the_thresholds_are_accepted() {
             ..rules(None)
         },
     );
-    assert!(never_seen.iter().any(|finding| finding.kind == behind));
+    assert!(never_seen.iter().any(|finding| finding.topic == behind));
     assert_eq!(found(0, None), [(behind, n2.clone()), (behind, n3.clone())]);
     assert_eq!(found(39, Some(30)), [(behind, n2.clone())]);
     assert_eq!(found(40, Some(10)), [(silent, n3.clone())]);
@@ -369,22 +368,22 @@ fn reports_consumers_with_fewer_replicas_or_memory_storage() {
         (
             durable(&json!({ "num_replicas": 1 })),
             &single_group,
-            Some((Severity::Warning, Kind::R1Consumer)),
+            Some((Severity::Warning, topics::R1_CONSUMER)),
         ),
         (
             durable(&json!({})),
             &single_group,
-            Some((Severity::Warning, Kind::R1Consumer)),
+            Some((Severity::Warning, topics::R1_CONSUMER)),
         ),
         (
             durable(&json!({ "mem_storage": true })),
             &single_group,
-            Some((Severity::Warning, Kind::MemoryConsumer)),
+            Some((Severity::Warning, topics::MEMORY_CONSUMER)),
         ),
         (
             durable(&json!({ "mem_storage": true })),
             &group,
-            Some((Severity::Note, Kind::MemoryConsumer)),
+            Some((Severity::Note, topics::MEMORY_CONSUMER)),
         ),
     ] {
         let mut stream = healthy_stream();
@@ -392,12 +391,12 @@ fn reports_consumers_with_fewer_replicas_or_memory_storage() {
         let found = check(&facts(stream), &rules(None));
         assert_eq!(kinds(&found), Vec::from_iter(expected), "{config} {group}");
         if let Some(found) = found.first() {
-            assert_eq!(found.consumer.as_deref(), Some("C"));
-            assert_eq!(found.node.as_deref(), Some("n2"));
+            assert_eq!(found.place.consumer.as_deref(), Some("C"));
+            assert_eq!(found.place.node.as_deref(), Some("n2"));
             assert!(
-                found.detail.contains("acknowledged up to sequence 4 of 12"),
+                found.text.contains("acknowledged up to sequence 4 of 12"),
                 "{}",
-                found.detail
+                found.text
             );
         }
     }
@@ -406,7 +405,7 @@ fn reports_consumers_with_fewer_replicas_or_memory_storage() {
     single.consumers = vec![consumer(&durable(&json!({})), &single_group)];
     assert_eq!(
         check_kinds(&facts(single)),
-        [(Severity::Critical, Kind::R1Stream)]
+        [(Severity::Critical, topics::R1_STREAM)]
     );
 }
 
@@ -424,7 +423,7 @@ fn reports_sync_intervals_by_server_and_for_single_replicas() {
             (name.to_owned(), seconds.map(Duration::from_secs))
         })));
     let found = check(&facts, &rules(None));
-    let details: Vec<_> = found.iter().map(|finding| &*finding.detail).collect();
+    let details: Vec<_> = found.iter().map(|finding| &*finding.text).collect();
     assert!(
         details[0].ends_with("; written to disk every 2m"),
         "{details:#?}"
@@ -474,7 +473,7 @@ fn details(streams: Vec<StreamFacts>) -> Vec<String> {
         ..Facts::default()
     };
     let found = check(&facts, &rules(None)).into_iter();
-    found.map(|finding| finding.detail).collect()
+    found.map(|finding| finding.text).collect()
 }
 
 #[test]

@@ -18,7 +18,8 @@ use super::options::TriageOptions;
 use super::result::{Action, Case, NodeState, Triage, Verdict};
 use super::run::conclude;
 use super::situation::Situation;
-use crate::audit::{SystemBackups, SystemKind, audit_observation};
+use crate::audit::{SystemBackups, audit_observation};
+use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{Origin, SystemFilter};
 
 /// The name of a recording, and the case of each of its streams.
@@ -155,9 +156,9 @@ fn the_audit_finds_the_server_that_the_triage_calls_lost() {
     let gone = audit
         .findings
         .iter()
-        .filter(|finding| finding.kind == SystemKind::MetaMemberGone);
+        .filter(|finding| finding.topic == topics::META_MEMBER_GONE);
     assert_eq!(
-        Vec::from_iter(gone.map(|finding| &finding.node)),
+        Vec::from_iter(gone.filter_map(|finding| finding.place.node.as_ref())),
         situation.nodes_in(NodeState::Lost)
     );
 }

@@ -17,14 +17,23 @@ mod checks;
 mod files;
 mod repairs;
 mod restores;
+mod servers;
+mod streams;
 
 pub use backups::*;
 pub use checks::*;
 pub use files::*;
 pub use repairs::*;
 pub use restores::*;
+pub use servers::*;
+pub use streams::*;
 
 use super::topic::Topic;
+
+/// What an audit finds in streams, in the order of its report.
+pub const OF_STREAMS: &[Topic] = streams::GROUP;
+/// What an audit finds in servers.
+pub const OF_SERVERS: &[Topic] = servers::GROUP;
 
 /// Returns all topics.
 pub fn all() -> impl Iterator<Item = Topic> {
@@ -33,6 +42,8 @@ pub fn all() -> impl Iterator<Item = Topic> {
         restores::GROUP,
         repairs::GROUP,
         checks::GROUP,
+        streams::GROUP,
+        servers::GROUP,
         files::GROUP,
     ];
     groups.into_iter().flatten().copied()

@@ -5,14 +5,13 @@ use std::time::Duration;
 use super::{check_consumers, check_regions, check_servers, check_upstreams};
 use crate::audit::coverage::{BackupCoverage, age, coverage, messages_since};
 use crate::audit::facts::{Facts, StreamFacts};
-use crate::audit::finding::{Finding, Kind};
 use crate::audit::rules::{DEFAULT_MAX_AGE, Rules};
 use crate::audit::text::{names, size, span_text};
 use lifeboat_client::internal::PeerInfo;
 use lifeboat_engine::internal::continuity::first_time_ns;
 use lifeboat_engine::internal::losses::{Backup, is_dismissed};
 use lifeboat_engine::internal::survey::Agreement;
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, Topic, topics};
 use lifeboat_model::internal::{count, parse_time_ns};
 
 /// Checks the collected state. The worst findings come first.
@@ -36,9 +35,12 @@ pub fn check(facts: &Facts, rules: &Rules) -> Vec<Finding> {
     check_regions::check(facts, &mut findings);
     let key = |finding: &Finding| {
         let severity = std::cmp::Reverse(finding.severity);
-        (severity, finding.kind, finding.stream.clone())
+        let rank = topics::OF_STREAMS
+            .iter()
+            .position(|topic| *topic == finding.topic);
+        (severity, rank, finding.place.stream.clone())
     };
-    findings.sort_by_key(key);
+    findings.sort_by_cached_key(key);
     findings
 }
 
@@ -49,9 +51,10 @@ pub fn allow_single_replicas(
     patterns: &[glob::Pattern],
 ) {
     for finding in &mut *findings {
-        let is_allowed =
-            (finding.stream.as_ref()).is_some_and(|stream| is_dismissed(account, stream, patterns));
-        if is_allowed && finding.kind == Kind::R1Stream && finding.severity == Severity::Warning {
+        let is_allowed = (finding.place.stream.as_ref())
+            .is_some_and(|stream| is_dismissed(account, stream, patterns));
+        if is_allowed && finding.topic == topics::R1_STREAM && finding.severity == Severity::Warning
+        {
             finding.severity = Severity::Note;
         }
     }
@@ -67,9 +70,9 @@ struct StreamCheck<'a> {
 }
 
 impl StreamCheck<'_> {
-    fn report(&mut self, severity: Severity, kind: Kind, node: Option<&str>, detail: String) {
-        let finding = Finding::new(severity, kind, detail).with_stream(&self.stream.name);
-        self.findings.push(finding.with_node(node));
+    fn report(&mut self, severity: Severity, topic: Topic, node: Option<&str>, detail: String) {
+        let finding = Finding::rated(severity, topic, detail).of_stream(&self.stream.name);
+        self.findings.push(finding.on_node(node));
     }
 
     /// Returns a severity that depends on whether there is a fresh backup.
@@ -157,7 +160,7 @@ impl StreamCheck<'_> {
                 stream.no_response_reason,
                 self.newest_backup()
             );
-            self.report(Critical, Kind::StreamUnreachable, stream.node(), detail);
+            self.report(Critical, topics::STREAM_UNREACHABLE, stream.node(), detail);
             return;
         };
         let node = stream.node();
@@ -170,7 +173,7 @@ impl StreamCheck<'_> {
                 );
                 self.report(
                     self.severity_of_only_copy(),
-                    Kind::MemoryStream,
+                    topics::MEMORY_STREAM,
                     node,
                     detail,
                 );
@@ -181,7 +184,12 @@ impl StreamCheck<'_> {
                     "only copy is on {place}: lost with its disk; {}{note}",
                     self.data_at_risk()
                 );
-                self.report(self.severity_of_only_copy(), Kind::R1Stream, node, detail);
+                self.report(
+                    self.severity_of_only_copy(),
+                    topics::R1_STREAM,
+                    node,
+                    detail,
+                );
             }
             (_, true) => {
                 let holders = names(stream.holders(), "unknown nodes");
@@ -190,14 +198,14 @@ impl StreamCheck<'_> {
                     self.data_at_risk()
                 );
                 let severity = self.severity_by_backup(Note, Warning);
-                self.report(severity, Kind::MemoryStream, None, detail);
+                self.report(severity, topics::MEMORY_STREAM, None, detail);
             }
             (2, false) => {
                 let holders = names(stream.holders(), "unknown nodes");
                 let detail = format!(
                     "two replicas, on {holders}: if one is offline, there is no quorum and writes fail"
                 );
-                self.report(Warning, Kind::R2Stream, None, detail);
+                self.report(Warning, topics::R2_STREAM, None, detail);
             }
             _ => {}
         }
@@ -216,7 +224,7 @@ impl StreamCheck<'_> {
                 "no leader, so the stream is unavailable; its replicas are on {holders}; {}",
                 self.data_at_risk()
             );
-            self.report(Critical, Kind::NoLeader, None, detail);
+            self.report(Critical, topics::NO_LEADER, None, detail);
             return;
         }
         let followers = stream.followers();
@@ -224,7 +232,7 @@ impl StreamCheck<'_> {
             let peers = followers.len() + 1;
             let holders = names(stream.holders(), "unknown nodes");
             let detail = format!("{peers} of {replicas} replicas, on {holders}");
-            self.report(Critical, Kind::UnderReplicated, None, detail);
+            self.report(Critical, topics::UNDER_REPLICATED, None, detail);
         }
         for peer in stream
             .rebuilding()
@@ -233,12 +241,12 @@ impl StreamCheck<'_> {
             let name = peer.name.as_str();
             let detail =
                 format!("its replica on {name} does not have its messages yet; repeat the audit");
-            self.report(Warning, Kind::UnderReplicated, Some(name), detail);
+            self.report(Warning, topics::UNDER_REPLICATED, Some(name), detail);
         }
         for offline in followers.iter().filter(|peer| peer.offline) {
             let name = offline.name.as_str();
             let detail = format!("its replica on {name} is offline");
-            self.report(Warning, Kind::ReplicaOffline, Some(name), detail);
+            self.report(Warning, topics::REPLICA_OFFLINE, Some(name), detail);
         }
         let exceeds_lag = |peer: &&PeerInfo| peer.is_behind(self.rules.max_lag);
         for behind in stream.behind().filter(exceeds_lag) {
@@ -251,7 +259,7 @@ impl StreamCheck<'_> {
             } else {
                 format!("its replica on {name} is not current")
             };
-            self.report(Warning, Kind::ReplicaBehind, Some(name), detail);
+            self.report(Warning, topics::REPLICA_BEHIND, Some(name), detail);
         }
         let max = self.rules.max_last_seen.unwrap_or(Duration::MAX);
         for (silent, last_seen) in followers
@@ -264,7 +272,7 @@ impl StreamCheck<'_> {
                 "its leader last heard from its replica on {name} {} ago",
                 span_text(last_seen)
             );
-            self.report(Warning, Kind::ReplicaUnresponsive, Some(name), detail);
+            self.report(Warning, topics::REPLICA_UNRESPONSIVE, Some(name), detail);
         }
         self.check_replica_counts();
     }
@@ -290,7 +298,7 @@ impl StreamCheck<'_> {
                 );
                 self.report(
                     Severity::Critical,
-                    Kind::ReplicaDivergence,
+                    topics::REPLICA_DIVERGENCE,
                     Some(node),
                     detail,
                 );
@@ -315,7 +323,7 @@ impl StreamCheck<'_> {
                     ", but reports the replica as current"
                 }
             );
-            self.report(severity, Kind::ReplicaDivergence, Some(node), detail);
+            self.report(severity, topics::REPLICA_DIVERGENCE, Some(node), detail);
         }
     }
 
@@ -325,7 +333,7 @@ impl StreamCheck<'_> {
             BackupCoverage::NotSearched => return,
             BackupCoverage::None => {
                 let detail = String::from("no backup with a manifest was found");
-                self.report(Warning, Kind::BackupMissing, None, detail);
+                self.report(Warning, topics::BACKUP_MISSING, None, detail);
             }
             BackupCoverage::Fresh(_) => {}
             BackupCoverage::Stale(backup) => {
@@ -335,7 +343,7 @@ impl StreamCheck<'_> {
                     span_text(self.rules.max_age.unwrap_or(DEFAULT_MAX_AGE)),
                     backup.path.display()
                 );
-                self.report(Warning, Kind::BackupStale, None, detail);
+                self.report(Warning, topics::BACKUP_STALE, None, detail);
             }
             BackupCoverage::Ahead(backup) => {
                 let last_seq = self.stream.info.as_ref().map(|info| info.state.last_seq);
@@ -346,14 +354,14 @@ impl StreamCheck<'_> {
                     last_seq.unwrap_or_default(),
                     backup.path.display()
                 );
-                self.report(Warning, Kind::BackupAhead, None, detail);
+                self.report(Warning, topics::BACKUP_AHEAD, None, detail);
             }
             BackupCoverage::OfEarlierStream(backup) => {
                 let detail = format!(
                     "its newest backup is of an earlier stream with this name, and has none of its messages; {}",
                     backup.path.display()
                 );
-                self.report(Warning, Kind::BackupOfEarlierStream, None, detail);
+                self.report(Warning, topics::BACKUP_OF_EARLIER_STREAM, None, detail);
             }
         }
         let Some(backup) = self.coverage.backup() else {
@@ -361,7 +369,7 @@ impl StreamCheck<'_> {
         };
         for lack in &backup.missing {
             let detail = format!("its newest backup is incomplete: {lack}");
-            self.report(Warning, Kind::BackupIncomplete, None, detail);
+            self.report(Warning, topics::BACKUP_INCOMPLETE, None, detail);
         }
     }
 }

@@ -6,10 +6,11 @@ use serde::Serialize;
 
 use super::check_obstacles::check_obstacles;
 use crate::audit::obstacles::find_obstacles;
-use crate::audit::system::{SystemFinding, SystemKind};
+use crate::audit::system::describe_gone_member;
 use lifeboat_engine::internal::copies::StreamKey;
 use lifeboat_engine::internal::survey::{Health, Placement, Quorum, RollCall, SeenStream, Survey};
 use lifeboat_model::internal::finding::Severity::{Critical, Note, Warning};
+use lifeboat_model::internal::finding::{Finding, topics};
 use lifeboat_model::internal::{SystemFilter, count};
 
 /// How well a stream survives further failures.
@@ -40,7 +41,7 @@ pub(crate) fn check_cluster(
     health: &Health,
     names: &BTreeMap<String, String>,
     filter: &SystemFilter,
-) -> Vec<SystemFinding> {
+) -> Vec<Finding> {
     let call = &survey.roll_call;
     let mut findings = check_meta_group(call);
     let obstacles = find_obstacles(survey, health);
@@ -51,10 +52,10 @@ pub(crate) fn check_cluster(
             .streams_of(&key.account, &names[&key.account])
             .is_some_and(|own| own.matches(&key.name))
     };
-    let about = |key: &StreamKey, finding| SystemFinding {
-        account: Some(names[&key.account].clone()),
-        stream: Some(key.name.clone()),
-        ..finding
+    let about = |key: &StreamKey, finding: Finding| {
+        finding
+            .of_stream(&key.name)
+            .of_account(&names[&key.account])
     };
     for (key, errors) in health.streams.iter().filter(|(key, _)| is_selected(key)) {
         let detached = health.detached(key, survey);
@@ -65,7 +66,7 @@ pub(crate) fn check_cluster(
             let detail = format!("{node} does not serve it ({error}); run `lifeboat triage`");
             findings.push(about(
                 key,
-                SystemFinding::new(Critical, SystemKind::ReplicaStopped, node, detail),
+                Finding::rated(Critical, topics::REPLICA_STOPPED, detail).on_node(node.as_str()),
             ));
         }
     }
@@ -87,7 +88,7 @@ pub(crate) fn check_cluster(
             };
             findings.push(about(
                 key,
-                SystemFinding::new(severity, SystemKind::QuorumAtRisk, "", detail),
+                Finding::rated(severity, topics::QUORUM_AT_RISK, detail),
             ));
         }
         if placement.replicas > 1 && !has_spare {
@@ -107,7 +108,7 @@ pub(crate) fn check_cluster(
         );
         findings.push(about(
             keys[0],
-            SystemFinding::new(Note, SystemKind::NoSpare, "", detail),
+            Finding::rated(Note, topics::NO_SPARE, detail),
         ));
     }
     findings
@@ -117,7 +118,7 @@ fn find_missing_accounts(
     health: &Health,
     names: &BTreeMap<String, String>,
     filter: &SystemFilter,
-) -> Vec<SystemFinding> {
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     for id in health
         .unknown_accounts
@@ -125,26 +126,23 @@ fn find_missing_accounts(
         .filter(|id| filter.streams_of(id, &names[*id]).is_some())
     {
         let detail = "it has streams, but the servers lack its JWT or its configuration; delete nothing, and run `lifeboat triage`";
-        let finding = SystemFinding::new(Critical, SystemKind::AccountMissing, "", detail.into());
-        findings.push(SystemFinding {
-            account: Some(names[id].clone()),
-            ..finding
-        });
+        let finding = Finding::rated(Critical, topics::ACCOUNT_MISSING, detail);
+        findings.push(finding.of_account(&names[id]));
     }
     findings
 }
 
-fn check_meta_group(call: &RollCall) -> Vec<SystemFinding> {
+fn check_meta_group(call: &RollCall) -> Vec<Finding> {
     let Some(quorum) = call.meta_quorum() else {
         return Vec::new();
     };
     let mut findings = Vec::from_iter(call.absent().map(|member| {
         let node = &member.name;
         if !call.without_jetstream.contains(node) {
-            return SystemFinding::member_gone(node, quorum);
+            return describe_gone_member(node, quorum);
         }
         let detail = format!("{node} has turned JetStream off; its disk can be full or broken. Read its log, repair the disk, and restart it");
-        SystemFinding::new(Critical, SystemKind::JetstreamOff, node, detail)
+        Finding::rated(Critical, topics::JETSTREAM_OFF, detail).on_node(node.as_str())
     }));
     if !call.is_led() {
         let detail = format!(
@@ -152,12 +150,7 @@ fn check_meta_group(call: &RollCall) -> Vec<SystemFinding> {
              leader with {}; run `lifeboat triage`",
             quorum.responding, quorum.members, quorum.needed
         );
-        findings.push(SystemFinding::new(
-            Critical,
-            SystemKind::NoMetaLeader,
-            "",
-            detail,
-        ));
+        findings.push(Finding::rated(Critical, topics::NO_META_LEADER, detail));
     }
     findings
 }

@@ -1,21 +1,20 @@
 //! Checks the consumers of a stream.
 
 use crate::audit::facts::StreamFacts;
-use crate::audit::finding::{Finding, Kind};
 use lifeboat_client::internal::ConsumerInfo;
 use lifeboat_engine::internal::links::Lead;
 use lifeboat_model::internal::config::{ConsumerConfig, RetentionPolicy};
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, topics};
 
 pub(crate) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
     for name in &stream.unresponsive_consumers {
         let detail = String::from("no response from the consumer, so its position is unknown");
-        let finding = Finding::new(Severity::Warning, Kind::ConsumerUnreachable, detail);
-        findings.push(finding.with_stream(&stream.name).with_consumer(name));
+        let finding = Finding::rated(Severity::Warning, topics::CONSUMER_UNREACHABLE, detail);
+        findings.push(finding.of_stream(&stream.name).of_consumer(name));
     }
     for consumer in &stream.consumers {
         let finding = check_replicas(stream, consumer);
-        findings.extend(finding.map(|finding| finding.with_consumer(&consumer.name)));
+        findings.extend(finding.map(|finding| finding.of_consumer(&consumer.name)));
     }
     let last = stream.info.as_ref().map_or(0, |info| info.state.last_seq);
     for (consumer, position) in stream.consumers_ahead() {
@@ -36,9 +35,9 @@ pub(crate) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
         let detail = format!(
             "its position is sequence {position}, but its stream ends at {last}, so {harm}; {remedy}"
         );
-        let finding = Finding::new(Severity::Warning, Kind::ConsumerAhead, detail);
-        let finding = finding.with_stream(&stream.name);
-        findings.push(finding.with_consumer(&consumer.name));
+        let finding = Finding::rated(Severity::Warning, topics::CONSUMER_AHEAD, detail);
+        let finding = finding.of_stream(&stream.name);
+        findings.push(finding.of_consumer(&consumer.name));
     }
 }
 
@@ -56,26 +55,26 @@ fn check_replicas(stream: &StreamFacts, consumer: &ConsumerInfo) -> Option<Findi
     // A consumer of a memory stream is lost with its stream.
     let in_memory = consumer.config.get("mem_storage");
     let is_in_memory = in_memory.is_some_and(|value| value == true) && !stream.is_in_memory();
-    let (severity, kind, detail) = if is_in_memory && is_single {
+    let (severity, topic, detail) = if is_in_memory && is_single {
         let detail = format!(
             "its position is only in the memory of {place}: lost when its server stops; {position}"
         );
-        (Severity::Warning, Kind::MemoryConsumer, detail)
+        (Severity::Warning, topics::MEMORY_CONSUMER, detail)
     } else if is_in_memory {
         let detail =
             format!("its position is stored in memory: lost when all its servers stop; {position}");
-        (Severity::Note, Kind::MemoryConsumer, detail)
+        (Severity::Note, topics::MEMORY_CONSUMER, detail)
     } else if is_single && stream.replicas()? > 1 {
         let detail = format!(
             "its position is only on {place}, while its stream has more replicas: lost with that \
              disk; {position}"
         );
-        (Severity::Warning, Kind::R1Consumer, detail)
+        (Severity::Warning, topics::R1_CONSUMER, detail)
     } else {
         return None;
     };
-    let finding = Finding::new(severity, kind, detail);
-    Some(finding.with_stream(&stream.name).with_node(node))
+    let finding = Finding::rated(severity, topic, detail);
+    Some(finding.of_stream(&stream.name).on_node(node))
 }
 
 /// Whether it has only one replica: by its configuration, or because its Raft group has no other member.

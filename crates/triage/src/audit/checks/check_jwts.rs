@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::audit::facts::Facts;
-use crate::audit::system::SystemFinding;
-use crate::audit::system::SystemKind::{AccountMissing, JwtOutdated};
 use crate::audit::system_backups::SystemBackups;
 use lifeboat_client::internal::Result;
 use lifeboat_engine::internal::survey::{
@@ -12,6 +10,7 @@ use lifeboat_engine::internal::survey::{
 };
 use lifeboat_model::internal::SystemFilter;
 use lifeboat_model::internal::finding::Severity::{Critical, Warning};
+use lifeboat_model::internal::finding::{Finding, topics};
 
 const OUTDATED: &str = "the servers have an older JWT than a backup, so it can lack limits, imports and revocations; run `lifeboat triage`";
 const EXPIRED: &str =
@@ -27,7 +26,7 @@ pub(crate) async fn check_jwts(
     filter: &SystemFilter,
     backups: Option<&SystemBackups>,
     facts: &mut Facts,
-) -> Result<Vec<SystemFinding>> {
+) -> Result<Vec<Finding>> {
     let Some(resolver) = Resolver::open(system, system.connection.request_timeout()).await? else {
         return Ok(Vec::new());
     };
@@ -37,16 +36,15 @@ pub(crate) async fn check_jwts(
     }
     let is_selected = |id: &str, name: &str| filter.streams_of(id, name).is_some();
     let is_audited = |id: &String| names.get(id).is_some_and(|name| is_selected(id, name));
-    let finding = |name: &str, (severity, kind, detail): (_, _, &str)| SystemFinding {
-        account: Some(name.to_owned()),
-        ..SystemFinding::new(severity, kind, "", detail.to_owned())
+    let finding = |name: &str, (severity, topic, text): (_, _, &str)| {
+        Finding::rated(severity, topic, text).of_account(name)
     };
     let mut saved = backups.map(SystemBackups::jwt_times).unwrap_or_default();
     saved.retain(|id, _| is_audited(id));
     let outdated = resolver.find_outdated(&saved).await?;
     let outdated = outdated
         .iter()
-        .map(|id| finding(&names[id], (Critical, JwtOutdated, OUTDATED)));
+        .map(|id| finding(&names[id], (Critical, topics::JWT_OUTDATED, OUTDATED)));
     // The unknown ones have a finding already.
     let mut used = BTreeSet::from_iter(survey.streams.keys().map(|key| key.account.clone()));
     used.retain(|id| is_audited(id) && !health.unknown_accounts.contains(id));
@@ -62,9 +60,9 @@ pub(crate) async fn check_jwts(
         .unwrap_or_default();
     let lost = lost
         .into_iter()
-        .map(|name| finding(name, (Warning, AccountMissing, LOST)));
+        .map(|name| finding(name, (Warning, topics::ACCOUNT_MISSING, LOST)));
     let expired = expired
         .iter()
-        .map(|id| finding(&names[id], (Critical, AccountMissing, EXPIRED)));
+        .map(|id| finding(&names[id], (Critical, topics::ACCOUNT_MISSING, EXPIRED)));
     Ok(outdated.chain(expired).chain(lost).collect())
 }

@@ -7,23 +7,25 @@ use crate::audit::facts::Facts;
 use crate::audit::obstacles::{
     Obstacle, describe_hidden_obstacles, find_account_limits, find_obstacles,
 };
-use crate::audit::system::{SystemFinding, SystemKind};
 use lifeboat_client::internal::{Connection, Result};
 use lifeboat_engine::internal::survey::{Health, RollCall, Survey};
 use lifeboat_model::internal::SystemFilter;
+use lifeboat_model::internal::finding::{Finding, topics};
 
 const RESPONSE_WITHIN: Duration = Duration::from_millis(2500);
 
-fn finding_of(obstacle: &Obstacle, survey: &Survey) -> SystemFinding {
+fn finding_of(obstacle: &Obstacle, survey: &Survey) -> Finding {
     let detail = format!("{}; {}", obstacle.describe(survey), obstacle.remedy());
-    let node = obstacle.node().map_or("", String::as_str);
-    let mut finding =
-        SystemFinding::new(obstacle.severity(), SystemKind::StorageFull, node, detail);
-    if let Obstacle::WriteError { stream, .. } = obstacle {
-        finding.kind = SystemKind::WriteFailed;
-        finding.stream = Some(stream.name.clone());
-    }
-    finding
+    let severity = obstacle.severity();
+    let finding = match obstacle {
+        Obstacle::WriteError { stream, .. } => {
+            Finding::rated(severity, topics::WRITE_FAILED, detail).of_stream(&stream.name)
+        }
+        Obstacle::ServerLimit { .. } | Obstacle::AccountLimit { .. } => {
+            Finding::rated(severity, topics::STORAGE_FULL, detail)
+        }
+    };
+    finding.on_node(obstacle.node().map(String::as_str))
 }
 
 pub(crate) fn check_obstacles(
@@ -31,14 +33,14 @@ pub(crate) fn check_obstacles(
     survey: &Survey,
     names: &BTreeMap<String, String>,
     filter: &SystemFilter,
-) -> Vec<SystemFinding> {
+) -> Vec<Finding> {
     let findings = obstacles.into_iter().filter_map(|obstacle| {
         let mut finding = finding_of(&obstacle, survey);
         if let Some(id) = obstacle.account() {
             let name = names
                 .get(id)
                 .filter(|name| filter.streams_of(id, name).is_some())?;
-            finding.account = Some(name.clone());
+            finding = finding.of_account(name);
         }
         Some(finding)
     });
@@ -50,7 +52,7 @@ pub async fn check_room(
     connection: &Connection,
     system: Option<&Connection>,
     facts: &mut Facts,
-) -> Vec<SystemFinding> {
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     match connection.account_totals().await {
         Ok(totals) => findings.extend(
@@ -77,7 +79,7 @@ async fn check_servers(
     connection: &Connection,
     system: &Connection,
     facts: &mut Facts,
-) -> Result<Vec<SystemFinding>> {
+) -> Result<Vec<Finding>> {
     let account = connection.account_name().await?;
     let survey = Survey {
         roll_call: RollCall::take(system, None, RESPONSE_WITHIN).await?,

@@ -5,15 +5,14 @@
 use std::collections::BTreeSet;
 
 use crate::audit::facts::{Facts, StreamFacts};
-use crate::audit::finding::{Finding, Kind};
 use crate::audit::upstreams::{MirrorProgress, Upstream};
 use lifeboat_model::internal::count;
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, topics};
 
 pub(crate) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     let mut note = |stream: &StreamFacts, detail| {
-        let finding = Finding::new(Severity::Note, Kind::OneRegion, detail);
-        findings.push(finding.with_stream(&stream.name));
+        let finding = Finding::rated(Severity::Note, topics::ONE_REGION, detail);
+        findings.push(finding.of_stream(&stream.name));
     };
     for mirror in &facts.streams {
         let mut upstreams = mirror.upstreams.iter();

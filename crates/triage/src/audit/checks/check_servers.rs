@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::audit::facts::Facts;
-use crate::audit::finding::{Finding, Kind};
 use crate::audit::text::{names, span_text};
 use lifeboat_engine::internal::losses::BackupFlaw;
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, Topic, topics};
 
 pub(crate) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
     // The servers of a cluster usually have the same configuration, so group them into one finding.
@@ -27,7 +26,7 @@ pub(crate) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
              the messages that were acknowledged since; of replicated streams only if it affects all their \
              nodes (sync_interval)"
         );
-        findings.push(Finding::new(Severity::Note, Kind::SyncInterval, detail).with_node(node));
+        findings.push(Finding::rated(Severity::Note, topics::SYNC_INTERVAL, detail).on_node(node));
     }
     for rejected in facts.backups.iter().flat_map(|backups| &backups.rejected) {
         // Users expect sealed backups to be usable.
@@ -41,8 +40,8 @@ pub(crate) fn check(facts: &Facts, findings: &mut Vec<Finding>) {
             rejected.path.display(),
             rejected.reason
         );
-        let mut finding = Finding::new(severity, kind_of(rejected.flaw), detail);
-        finding.stream.clone_from(&rejected.stream);
+        let mut finding = Finding::rated(severity, topic_of(rejected.flaw), detail);
+        finding.place.stream.clone_from(&rejected.stream);
         findings.push(finding);
     }
 }
@@ -56,12 +55,12 @@ pub(super) fn sync_note(facts: &Facts, node: Option<&str>) -> String {
     }
 }
 
-fn kind_of(flaw: BackupFlaw) -> Kind {
+fn topic_of(flaw: BackupFlaw) -> Topic {
     match flaw {
-        BackupFlaw::Unsealed => Kind::BackupUnsealed,
-        BackupFlaw::Unfinished => Kind::BackupUnfinished,
-        BackupFlaw::Unusable => Kind::BackupUnusable,
-        BackupFlaw::Replaced => Kind::BackupReplaced,
-        BackupFlaw::OfEarlierStream => Kind::BackupOfEarlierStream,
+        BackupFlaw::Unsealed => topics::BACKUP_UNSEALED,
+        BackupFlaw::Unfinished => topics::BACKUP_UNFINISHED,
+        BackupFlaw::Unusable => topics::BACKUP_UNUSABLE,
+        BackupFlaw::Replaced => topics::BACKUP_REPLACED,
+        BackupFlaw::OfEarlierStream => topics::BACKUP_OF_EARLIER_STREAM,
     }
 }

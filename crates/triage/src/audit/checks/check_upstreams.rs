@@ -1,15 +1,14 @@
 //! Checks whether a mirror, or a stream with sources, receives the messages of its upstreams.
 
 use crate::audit::facts::StreamFacts;
-use crate::audit::finding::{Finding, Kind};
 use crate::audit::text::span_text;
 use lifeboat_engine::internal::links::{Contact, Link};
-use lifeboat_model::internal::finding::Severity;
+use lifeboat_model::internal::finding::{Finding, Severity, topics};
 
 pub(crate) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
-    let mut warn = |kind, detail| {
-        let finding = Finding::new(Severity::Warning, kind, detail);
-        findings.push(finding.with_stream(&stream.name));
+    let mut warn = |topic, detail| {
+        let finding = Finding::rated(Severity::Warning, topic, detail);
+        findings.push(finding.of_stream(&stream.name));
     };
     for upstream in &stream.upstreams {
         if let Contact::Lost(silence) = Contact::of(&upstream.info) {
@@ -18,7 +17,7 @@ pub(crate) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
                 upstream.label(),
                 span_text(silence)
             );
-            warn(Kind::UpstreamUnresponsive, detail);
+            warn(topics::UPSTREAM_UNRESPONSIVE, detail);
         }
         if let Some(progress) = upstream.progress
             && let Some(lead) = Link::between(progress.before, progress.upstream)
@@ -31,7 +30,7 @@ pub(crate) fn check(stream: &StreamFacts, findings: &mut Vec<Finding>) {
                 upstream.label(),
                 lead.describe()
             );
-            warn(Kind::MirrorAhead, detail);
+            warn(topics::MIRROR_AHEAD, detail);
         }
     }
 }
