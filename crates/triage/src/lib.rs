@@ -10,8 +10,8 @@
 mod advise;
 mod audit;
 mod diagnose;
+mod diagnosis;
 mod evidence;
-mod finding;
 mod observe;
 mod options;
 mod outage;

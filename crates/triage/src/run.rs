@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 
-use super::finding::list;
+use super::diagnosis::list;
 use super::options::TriageOptions;
 use super::result::{Action, BackupChoice, Case, Step, StreamTriage, Triage, Verdict};
 use super::situation::Situation;
@@ -13,7 +13,7 @@ use crate::advise::wording::word;
 use crate::audit::{Facts, SystemBackups, Unchecked, describe_hidden_obstacles};
 use crate::diagnose::accidents::find_accidents;
 use crate::diagnose::assessment::{assess, summarize};
-use crate::diagnose::diagnosis::diagnose;
+use crate::diagnose::cases::diagnose;
 use crate::diagnose::gaps::{close_accepted_gaps, find_unsaved_streams};
 use lifeboat_engine::internal::backup::Result;
 use lifeboat_engine::internal::losses::BackupFlaw;
@@ -39,22 +39,22 @@ pub fn triage<'a>(
 
 /// Diagnoses the streams, and plans the steps. It sends no request.
 pub(crate) fn conclude(situation: &Situation, options: &TriageOptions) -> Triage {
-    let findings = diagnose(situation, options);
-    let outage = assess(situation, &findings);
+    let diagnoses = diagnose(situation, options);
+    let outage = assess(situation, &diagnoses);
     let commands = Commands { situation, options };
     let measures = plan(&outage);
-    let mut steps = word(commands, &findings, &measures);
-    let server_steps = find_server_steps(commands, &findings, &outage, &measures);
-    let accidents = find_accidents(situation, &findings);
-    let mut streams = Vec::from_iter(findings.into_iter().map(|(key, finding)| StreamTriage {
+    let mut steps = word(commands, &diagnoses, &measures);
+    let server_steps = find_server_steps(commands, &diagnoses, &outage, &measures);
+    let accidents = find_accidents(situation, &diagnoses);
+    let mut streams = Vec::from_iter(diagnoses.into_iter().map(|(key, diagnosis)| StreamTriage {
         account: situation.account_name(&key.account).clone(),
-        evidence: commands.evidence_of(&key, &finding),
-        needs_choice: finding.needs_choice(situation, &key),
+        evidence: commands.evidence_of(&key, &diagnosis),
+        needs_choice: diagnosis.needs_choice(situation, &key),
         stream: key.name,
-        case: finding.case,
-        detail: finding.detail,
-        missing: finding.missing,
-        backup: finding.backup.map(|one| BackupChoice {
+        case: diagnosis.case,
+        detail: diagnosis.detail,
+        missing: diagnosis.missing,
+        backup: diagnosis.backup.map(|one| BackupChoice {
             taken_at: one.taken_at_text(),
             path: one.path,
             messages: one.messages,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::Draft;
 use crate::audit::SavedSystem;
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::result::{Action, NodeState, Step};
 use crate::situation::UNKNOWN_ACCOUNT;
 use lifeboat_engine::internal::survey::GLOBAL_ACCOUNT;

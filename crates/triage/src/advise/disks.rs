@@ -72,8 +72,8 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn save_replicas(&mut self, keys: &[StreamKey]) {
-        let (streams, findings) = (&self.situation.observed.last.streams, self.findings);
-        let groups = self.group(keys, |key| match findings[key].salvaged_disks() {
+        let (streams, diagnoses) = (&self.situation.observed.last.streams, self.diagnoses);
+        let groups = self.group(keys, |key| match diagnoses[key].salvaged_disks() {
             Some(disks) => disks.iter().collect(),
             None => streams[key].holders().collect(),
         });
@@ -84,8 +84,8 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn salvage_for_restore(&mut self, keys: &[StreamKey]) {
-        let findings = self.findings;
-        for (group, keys) in self.group(keys, |key| findings[key].nodes.iter().collect()) {
+        let diagnoses = self.diagnoses;
+        for (group, keys) in self.group(keys, |key| diagnoses[key].nodes.iter().collect()) {
             let (step, out) = self.salvage(&group, &keys);
             self.steps.push(step);
             let backup = format!("{out}/{}", group.account);
@@ -135,7 +135,7 @@ impl<'a> Draft<'a> {
                 is_copy: seen.is_some_and(|seen| seen.info.upstreams().next().is_some()),
                 account: &key.account,
                 disks: disks_of(key),
-                preferred: self.findings[key].preferred_disk.as_ref(),
+                preferred: self.diagnoses[key].preferred_disk.as_ref(),
             };
             groups.entry(group).or_default().push(key);
         }

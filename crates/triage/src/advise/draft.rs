@@ -1,7 +1,7 @@
 //! A plan while its steps are worded.
 
 use super::commands::{Commands, show_backup};
-use crate::finding::{Findings, list};
+use crate::diagnosis::{Diagnoses, list};
 use crate::result::{Action, Step};
 use crate::situation::Situation;
 use crate::task::{Invocation, SOME_CONTEXT, Task};
@@ -16,7 +16,7 @@ const SYNC_DISKS: &str =
 pub(super) struct NextTriage {
     /// The directories into which the plan saves streams.
     pub(crate) backups: Vec<String>,
-    /// The findings that no place can record as intended.
+    /// The diagnoses that no place can record as intended.
     pub(crate) dismissals: Vec<String>,
     /// Whether running servers have the names of the lost ones by then.
     pub(super) has_replaced_servers: bool,
@@ -67,7 +67,7 @@ impl NextTriage {
 pub(super) struct Draft<'a> {
     pub(crate) commands: Commands<'a>,
     pub(crate) situation: &'a Situation,
-    pub(crate) findings: &'a Findings,
+    pub(crate) diagnoses: &'a Diagnoses,
     pub(crate) steps: Vec<Step>,
     /// They wait for the repair of the cluster.
     pub(super) restores_of_salvages: Vec<Step>,
@@ -77,11 +77,11 @@ pub(super) struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    pub(crate) fn new(commands: Commands<'a>, findings: &'a Findings) -> Self {
+    pub(crate) fn new(commands: Commands<'a>, diagnoses: &'a Diagnoses) -> Self {
         Self {
             commands,
             situation: commands.situation,
-            findings,
+            diagnoses,
             steps: Vec::new(),
             restores_of_salvages: Vec::new(),
             next: NextTriage::default(),
@@ -94,7 +94,7 @@ impl<'a> Draft<'a> {
         Self {
             next: self.next.clone(),
             suffix: format!("{}-{}", self.suffix, self.steps.len() + 1),
-            ..Self::new(self.commands, self.findings)
+            ..Self::new(self.commands, self.diagnoses)
         }
     }
 
@@ -127,7 +127,7 @@ impl<'a> Draft<'a> {
     /// copies, so the lines about those are their only evidence.
     pub(super) fn evidence_for(&self, keys: &[StreamKey]) -> Option<Invocation> {
         if let [key] = keys
-            && let Some(backup) = &self.findings[key].evidence
+            && let Some(backup) = &self.diagnoses[key].evidence
         {
             return Some(show_backup(&backup.path));
         }
@@ -141,7 +141,7 @@ impl<'a> Draft<'a> {
     pub(crate) fn acceptance(&self, keys: &[StreamKey]) -> Option<Step> {
         let names = keys
             .iter()
-            .flat_map(|key| self.findings[key].acceptances.clone());
+            .flat_map(|key| self.diagnoses[key].acceptances.clone());
         let mut names = Vec::from_iter(names);
         names.dedup();
         let text = match names.len() {

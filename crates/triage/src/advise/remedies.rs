@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use super::commands::{Commands, is_directory, pin};
 use crate::diagnose::links::resolve_saved;
 use crate::diagnose::stream::Stream;
+use crate::diagnosis::Diagnosis;
 use crate::evidence::{BackupPlace, Evidence, LostPosition, Remedy};
-use crate::finding::Finding;
 use crate::outage::Need;
 use crate::result::Case;
 use lifeboat_client::internal::absolute;
@@ -17,12 +17,16 @@ use lifeboat_engine::internal::copies::{StreamKey, UpstreamName};
 use lifeboat_engine::internal::losses::{Absence, Backup, BackupContent};
 
 impl<'a> Commands<'a> {
-    pub(crate) fn evidence_of(self, key: &'a StreamKey, finding: &'a Finding) -> Evidence {
+    pub(crate) fn evidence_of(self, key: &'a StreamKey, diagnosis: &'a Diagnosis) -> Evidence {
         let stream = self.stream(key);
         let upstreams = stream.find_upstreams();
-        let mut backups = stream.backups_before_losses(finding, !upstreams.is_empty());
-        let remedy =
-            self.choose_remedy(stream, finding, !backups.is_empty(), !upstreams.is_empty());
+        let mut backups = stream.backups_before_losses(diagnosis, !upstreams.is_empty());
+        let remedy = self.choose_remedy(
+            stream,
+            diagnosis,
+            !backups.is_empty(),
+            !upstreams.is_empty(),
+        );
         if remedy == Remedy::Continuation && backups.is_empty() {
             backups.extend(stream.best_backup());
         }
@@ -37,8 +41,8 @@ impl<'a> Commands<'a> {
             upstreams,
             leaves_memory: self.leaves_memory(key),
             has_lost_history: stream.has_lost_history(),
-            acceptances: finding.acceptances.clone(),
-            dismissals: finding.dismissals.clone(),
+            acceptances: diagnosis.acceptances.clone(),
+            dismissals: diagnosis.dismissals.clone(),
         }
     }
 
@@ -84,7 +88,7 @@ impl<'a> Commands<'a> {
     fn choose_remedy(
         self,
         stream: Stream<'a>,
-        finding: &Finding,
+        diagnosis: &Diagnosis,
         has_backups: bool,
         is_copy: bool,
     ) -> Remedy {
@@ -92,7 +96,7 @@ impl<'a> Commands<'a> {
         if stream.is_being_replaced() || seen.is_some_and(|seen| has_marker(&seen.info.config)) {
             return Remedy::Continuation;
         }
-        match finding.need {
+        match diagnosis.need {
             // Its repair waits until a step has made room.
             Need::Restore(_) if self.situation.full_accounts().contains(&stream.key.account) => {
                 Remedy::None
@@ -113,8 +117,8 @@ impl<'a> Commands<'a> {
             Need::Nothing | Need::Attention if self.has_history_in_mirror(stream) => Remedy::Mirror,
             Need::Time => Remedy::Time,
             Need::Nothing
-                if finding.case == Case::Unknown
-                    || (finding.case == Case::Repairing && !is_copy) =>
+                if diagnosis.case == Case::Unknown
+                    || (diagnosis.case == Case::Repairing && !is_copy) =>
             {
                 Remedy::Time
             }
@@ -151,11 +155,11 @@ impl<'a> Commands<'a> {
 }
 
 impl<'a> Stream<'a> {
-    /// A copy that is only ahead of its upstream has a backup in its finding too, and has lost nothing.
-    fn backups_before_losses(self, finding: &'a Finding, is_copy: bool) -> Vec<&'a Backup> {
+    /// A copy that is only ahead of its upstream has a backup in its diagnosis too, and has lost nothing.
+    fn backups_before_losses(self, diagnosis: &'a Diagnosis, is_copy: bool) -> Vec<&'a Backup> {
         let losses = self.absences().filter(|absence| absence.consumer.is_none());
         let mut backups: Vec<_> = losses.filter_map(Absence::backup).collect();
-        // A stream has one finding, which names the backup before its worst loss.
+        // A stream has one diagnosis, which names the backup before its worst loss.
         if !backups.is_empty() {
             let content = self
                 .backups()
@@ -167,7 +171,7 @@ impl<'a> Stream<'a> {
             );
         }
         if backups.is_empty() && !is_copy {
-            backups.extend(&finding.backup);
+            backups.extend(&diagnosis.backup);
         } else if self.situation.seen(self.key).is_none() {
             backups.extend(self.best_backup());
         }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::draft::Draft;
 use super::steps::FOLLOW_LINES;
 use crate::audit::SavedSystem;
+use crate::diagnosis::list;
 use crate::evidence::Remedy;
-use crate::finding::list;
 use crate::result::{Action, Step};
 use crate::situation::Situation;
 use crate::task::Invocation;
@@ -25,7 +25,7 @@ impl Draft<'_> {
         let mut words = self.next.words(commands);
         let mut backups = keys
             .iter()
-            .filter_map(|key| self.findings[*key].evidence.as_ref());
+            .filter_map(|key| self.diagnoses[*key].evidence.as_ref());
         let placeholder = backups.find_map(|backup| commands.missing_identity(&backup.path));
         words.extend(placeholder.into_iter().flatten());
         let start: &[&str] = if commands.options.is_for_program {
@@ -47,7 +47,7 @@ impl Draft<'_> {
     /// Offers the repair for the streams that it can change. The lines of the others say what to do.
     pub(super) fn follow_lines(&mut self, keys: &[StreamKey]) {
         let (repairable, others): (Vec<_>, Vec<_>) = keys.iter().cloned().partition(|key| {
-            let evidence = self.commands.evidence_of(key, &self.findings[key]);
+            let evidence = self.commands.evidence_of(key, &self.diagnoses[key]);
             evidence.remedy != Remedy::None
         });
         if !others.is_empty() {

@@ -3,19 +3,19 @@
 use super::commands::Commands;
 use super::measure::{Measure, Question};
 use super::wording::word;
-use crate::finding::Findings;
+use crate::diagnosis::Diagnoses;
 use crate::outage::Outage;
 use crate::problem::Problem;
 use crate::result::{Action, ServerSteps, Step};
 
 pub(crate) fn find_server_steps(
     commands: Commands<'_>,
-    findings: &Findings,
+    diagnoses: &Diagnoses,
     outage: &Outage,
     measures: &[Measure],
 ) -> ServerSteps {
     let steps_of = |measures: &[Measure]| -> Vec<Step> {
-        let mut steps = word(commands, findings, &for_servers(measures));
+        let mut steps = word(commands, diagnoses, &for_servers(measures));
         steps.retain(|step| step.action != Action::TriageAgain);
         steps
     };

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::draft::Draft;
 use super::steps;
 use crate::audit::Obstacle;
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::result::{Action, Step};
 use lifeboat_engine::internal::losses::AbsenceKind;
 use lifeboat_engine::internal::survey::{Placement, is_same_node};
@@ -129,7 +129,7 @@ impl Draft<'_> {
     fn find_unreplicated(&self) -> Vec<String> {
         let situation = self.situation;
         let unseen = self
-            .findings
+            .diagnoses
             .keys()
             .filter(|key| !situation.observed.last.streams.contains_key(key));
         let mut names: Vec<_> = unseen.map(|key| situation.label(key)).collect();
@@ -146,9 +146,9 @@ impl Draft<'_> {
     /// The most demanding placement comes first, because its servers can suit others too.
     pub(super) fn add_servers(&mut self) {
         let mut needs: Vec<_> = self
-            .findings
+            .diagnoses
             .values()
-            .filter_map(|finding| finding.new_nodes.as_ref())
+            .filter_map(|diagnosis| diagnosis.new_nodes.as_ref())
             .collect();
         needs.sort_by_key(|(placement, _)| {
             Reverse((placement.tags.len(), placement.cluster.is_some()))

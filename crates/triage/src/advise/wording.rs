@@ -4,7 +4,7 @@ use super::commands::{Commands, show_backup};
 use super::draft::{Draft, NextTriage};
 use super::measure::{Measure, Question};
 use super::steps;
-use crate::finding::Findings;
+use crate::diagnosis::Diagnoses;
 use crate::result::{Action, Answer, AnswerKind, Step};
 use crate::task::SOME_KEY;
 use lifeboat_engine::internal::copies::StreamKey;
@@ -13,8 +13,12 @@ use lifeboat_engine::internal::copies::StreamKey;
 const AFTER_RESTORE: &str = ". Leave a stream as it is if you have just restored it.";
 
 /// Returns the steps of a plan. The last step repeats the triage.
-pub(crate) fn word(commands: Commands<'_>, findings: &Findings, measures: &[Measure]) -> Vec<Step> {
-    let mut draft = Draft::new(commands, findings);
+pub(crate) fn word(
+    commands: Commands<'_>,
+    diagnoses: &Diagnoses,
+    measures: &[Measure],
+) -> Vec<Step> {
+    let mut draft = Draft::new(commands, diagnoses);
     draft.add_all(measures);
     if draft.steps.iter().any(needs_key) {
         let text = format!(
@@ -111,7 +115,7 @@ impl Draft<'_> {
     fn answer_to_accept(&self, keys: &[StreamKey]) -> Option<Answer> {
         let dismissals = keys
             .iter()
-            .flat_map(|key| self.findings[key].dismissals.clone());
+            .flat_map(|key| self.diagnoses[key].dismissals.clone());
         let next = NextTriage {
             dismissals: dismissals.collect(),
             ..self.next.clone()

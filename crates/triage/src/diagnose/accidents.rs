@@ -1,27 +1,28 @@
 //! Lists the accidents of a triage, with what the servers add to them.
 
 use crate::audit::has_restarted_since;
-use crate::finding::{Finding, Findings};
+use crate::diagnosis::{Diagnoses, Diagnosis};
 use crate::result::{Case, NodeState};
 use crate::situation::Situation;
 use lifeboat_engine::internal::copies::StreamKey;
 use lifeboat_engine::internal::losses::{AbsenceKind, accidents_of};
 use lifeboat_model::internal::accident::{Accident, Cause, Damage, order};
 
-pub(crate) fn find_accidents(situation: &Situation, findings: &Findings) -> Vec<Accident> {
-    let accidents = findings
+pub(crate) fn find_accidents(situation: &Situation, diagnoses: &Diagnoses) -> Vec<Accident> {
+    let accidents = diagnoses
         .iter()
-        .flat_map(|(key, finding)| situation.accidents_of(key, finding));
+        .flat_map(|(key, diagnosis)| situation.accidents_of(key, diagnosis));
     order(accidents.collect())
 }
 
 impl Situation {
-    fn accidents_of(&self, key: &StreamKey, finding: &Finding) -> Vec<Accident> {
+    fn accidents_of(&self, key: &StreamKey, diagnosis: &Diagnosis) -> Vec<Accident> {
         // A stream that no server lists can be on a silent one, and a mirror can be copying its upstream again.
-        let is_gone = self.is_certainly_gone(key, finding);
+        let is_gone = self.is_certainly_gone(key, diagnosis);
         let absences = self.absences.get(key).into_iter().flatten();
         let absences = absences.filter(|absence| {
-            finding.case != Case::Repairing && (is_gone || absence.kind != AbsenceKind::StreamGone)
+            diagnosis.case != Case::Repairing
+                && (is_gone || absence.kind != AbsenceKind::StreamGone)
         });
         let mut accidents = accidents_of(absences);
         for accident in &mut accidents {
@@ -33,12 +34,12 @@ impl Situation {
         accidents
     }
 
-    fn is_certainly_gone(&self, key: &StreamKey, finding: &Finding) -> bool {
+    fn is_certainly_gone(&self, key: &StreamKey, diagnosis: &Diagnosis) -> bool {
         let health = &self.observed.health;
         let has_all_lists =
             self.undecided().is_empty() && self.call().is_led() && health.is_complete();
         !health.streams.contains_key(key)
-            && match finding.case {
+            && match diagnosis.case {
                 Case::NeedsRestore | Case::NeedsSalvage => true,
                 // The repair of a lost copy can depend on a decision about its upstream.
                 Case::Unknown => has_all_lists,

@@ -1,8 +1,8 @@
-//! Reduces the evidence and the findings to what the planner needs, and says in a sentence what has happened.
+//! Reduces the evidence and the diagnoses to what the planner needs, and says in a sentence what has happened.
 
 use std::collections::BTreeMap;
 
-use crate::finding::{Finding, Findings, list};
+use crate::diagnosis::{Diagnoses, Diagnosis, list};
 use crate::outage::{GroupState, MetaState, Need, Outage, ServerState, StreamState};
 use crate::problem::Problem;
 use crate::result::{Condition, NodeState};
@@ -11,7 +11,7 @@ use lifeboat_engine::internal::survey::SeenStream;
 use lifeboat_model::internal::config::Storage;
 use lifeboat_model::internal::count;
 
-pub(crate) fn assess(situation: &Situation, findings: &Findings) -> Outage {
+pub(crate) fn assess(situation: &Situation, diagnoses: &Diagnoses) -> Outage {
     let meta = if situation.lacks_meta_quorum() {
         MetaState::NoQuorum
     } else if situation.call().is_led() {
@@ -19,9 +19,9 @@ pub(crate) fn assess(situation: &Situation, findings: &Findings) -> Outage {
     } else {
         MetaState::Leaderless
     };
-    let streams = findings
+    let streams = diagnoses
         .iter()
-        .map(|(key, finding)| (key.clone(), assess_stream(finding, situation.seen(key))));
+        .map(|(key, diagnosis)| (key.clone(), assess_stream(diagnosis, situation.seen(key))));
     Outage {
         servers: assess_servers(situation),
         meta,
@@ -57,17 +57,17 @@ fn assess_servers(situation: &Situation) -> BTreeMap<String, ServerState> {
     servers
 }
 
-fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
-    let group = if finding.missing.contains(&Condition::Quorum) {
+fn assess_stream(diagnosis: &Diagnosis, seen: Option<&SeenStream>) -> StreamState {
+    let group = if diagnosis.missing.contains(&Condition::Quorum) {
         GroupState::NoQuorum
-    } else if finding.missing.contains(&Condition::NodeRemoval) {
+    } else if diagnosis.missing.contains(&Condition::NodeRemoval) {
         GroupState::Reduced
     } else {
         GroupState::Complete
     };
     StreamState {
-        need: finding.need,
-        nodes: finding.nodes.clone(),
+        need: diagnosis.need,
+        nodes: diagnosis.nodes.clone(),
         holders: seen
             .into_iter()
             .flat_map(SeenStream::holders)
@@ -76,7 +76,7 @@ fn assess_stream(finding: &Finding, seen: Option<&SeenStream>) -> StreamState {
         is_in_memory: seen.is_some_and(|seen| seen.store() == Storage::Memory),
         group,
         has_single_consumer: seen.is_some_and(|seen| seen.single_consumers().next().is_some()),
-        lacks_servers: finding.new_nodes.is_some(),
+        lacks_servers: diagnosis.new_nodes.is_some(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::stream::Stream;
 use crate::audit::facts_of;
-use crate::finding::{Finding, list};
+use crate::diagnosis::{Diagnosis, list};
 use crate::outage::Need;
 use crate::result::Case::{Repairing, Unknown};
 use crate::result::Condition;
@@ -16,7 +16,7 @@ use lifeboat_model::internal::parse_time_ns;
 const RECONNECTION_NS: i64 = 120_000_000_000;
 
 impl Stream<'_> {
-    pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Diagnosis> {
         self.find_reported_error(seen)
             .or_else(|| self.find_absence())
             .or_else(|| {
@@ -24,12 +24,12 @@ impl Stream<'_> {
                 if self.has_just_restarted(seen)
                     && Some(&detail) == self.describe_silence().as_ref()
                 {
-                    return Some(Finding::new(
+                    return Some(Diagnosis::new(
                         Repairing,
                         "it is connecting to its upstream again, after a restart",
                     ));
                 }
-                Some(self.acceptable(Finding::new(Unknown, detail), None))
+                Some(self.acceptable(Diagnosis::new(Unknown, detail), None))
             })
     }
 
@@ -41,23 +41,25 @@ impl Stream<'_> {
         starts_ns.any(|start_ns| *start_ns > earliest_ns && Some(*start_ns) > created_ns)
     }
 
-    fn find_reported_error(self, seen: &SeenStream) -> Option<Finding> {
+    fn find_reported_error(self, seen: &SeenStream) -> Option<Diagnosis> {
         if let Some((name, _)) = seen.consumers.iter().find(|(_, info)| info.is_none()) {
-            let finding = Finding::new(Unknown, format!("its consumer {name} has no leader"));
-            return Some(finding.needing(Need::Time, seen.replicas.keys()));
+            let diagnosis = Diagnosis::new(Unknown, format!("its consumer {name} has no leader"));
+            return Some(diagnosis.needing(Need::Time, seen.replicas.keys()));
         }
         let errors = self.situation.observed.health.streams.get(self.key)?;
         let (node, error) = errors.first_key_value()?;
         let detail = format!("{node} reports: {error}");
         Some(
             match self.situation.observed.is_lasting && Health::needs_restart(error) {
-                true => Finding::blocked(Condition::Restart, detail).needing(Need::Restart, [node]),
-                false => Finding::new(Unknown, detail).needing(Need::Time, errors.keys()),
+                true => {
+                    Diagnosis::blocked(Condition::Restart, detail).needing(Need::Restart, [node])
+                }
+                false => Diagnosis::new(Unknown, detail).needing(Need::Time, errors.keys()),
             },
         )
     }
 
-    fn find_absence(self) -> Option<Finding> {
+    fn find_absence(self) -> Option<Diagnosis> {
         let first = self.absences().next()?;
         let alike: Vec<_> = self
             .absences()
@@ -87,13 +89,13 @@ impl Stream<'_> {
         } else {
             Need::Attention
         };
-        let finding = Finding {
+        let diagnosis = Diagnosis {
             need,
             evidence: backup.cloned(),
-            ..Finding::new(Unknown, detail)
+            ..Diagnosis::new(Unknown, detail)
         };
-        Some(alike.into_iter().fold(finding, |finding, absence| {
-            self.acceptable(finding, Some(absence))
+        Some(alike.into_iter().fold(diagnosis, |diagnosis, absence| {
+            self.acceptable(diagnosis, Some(absence))
         }))
     }
 

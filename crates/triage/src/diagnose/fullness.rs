@@ -5,7 +5,7 @@
 use std::fmt;
 
 use super::stream::Stream;
-use crate::finding::Finding;
+use crate::diagnosis::Diagnosis;
 use crate::outage::Need;
 use crate::result::{Case, Condition};
 use lifeboat_client::internal::StreamInfo;
@@ -58,7 +58,7 @@ pub(crate) fn find_lasting_limit(observed: &Observation, key: &StreamKey) -> Opt
 }
 
 impl Stream<'_> {
-    pub(super) fn judge_fullness(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn judge_fullness(self, seen: &SeenStream) -> Option<Diagnosis> {
         let limit = find_lasting_limit(&self.situation.observed, self.key)?;
         let label = self.situation.label(self.key);
         if self.options.allows(topics::STREAM_FULL, &label) {
@@ -66,14 +66,14 @@ impl Stream<'_> {
         }
         let cause = format!("it is full ({limit}), and rejects new messages");
         let name = topics::STREAM_FULL.name();
-        let finding = if seen.info.settings().is_queue() {
+        let diagnosis = if seen.info.settings().is_queue() {
             let detail = format!(
                 "{cause}; its workers make no room, so check them or raise the limit [{name}]"
             );
-            Finding::new(Case::Unknown, detail)
+            Diagnosis::new(Case::Unknown, detail)
         } else {
-            Finding::blocked(Condition::Room, format!("{cause} [{name}]")).needing(Need::Room, [])
+            Diagnosis::blocked(Condition::Room, format!("{cause} [{name}]")).needing(Need::Room, [])
         };
-        Some(self.if_lasting(finding))
+        Some(self.if_lasting(diagnosis))
     }
 }

@@ -5,7 +5,7 @@
 //! metadata, because servers would then reject applications that create the stream with their own configuration.
 
 use super::stream::Stream;
-use crate::finding::{Finding, list};
+use crate::diagnosis::{Diagnosis, list};
 use crate::outage::{Basis, Need};
 use crate::result::Case::{NeedsSalvage, Repairing, Unknown};
 use crate::result::NodeState;
@@ -19,7 +19,7 @@ const UNSAVED: &str =
     "no usable backup was found; only its disk, or a damaged backup, has its messages";
 
 impl Stream<'_> {
-    pub(super) fn judge_unseen(self) -> Finding {
+    pub(super) fn judge_unseen(self) -> Diagnosis {
         let Self {
             situation,
             key,
@@ -30,7 +30,7 @@ impl Stream<'_> {
         if let Some(errors) = situation.observed.health.streams.get(key) {
             return self.judge_unstarted_stream(errors);
         } else if !undecided.is_empty() {
-            return Finding::new(
+            return Diagnosis::new(
                 Unknown,
                 format!(
                     "no server that responds has it; it can be on {}",
@@ -43,7 +43,7 @@ impl Stream<'_> {
             .all(|one| one.roll_call.is_led())
             && situation.observed.health.is_complete();
         if !is_certain && !situation.lacks_meta_quorum() {
-            return Finding::new(
+            return Diagnosis::new(
                 Unknown,
                 "no server has it, but they can still be starting their streams",
             )
@@ -63,15 +63,15 @@ impl Stream<'_> {
                 self.acceptance(self.absences().next())
             ),
         };
-        let finding = match self.best_backup() {
+        let diagnosis = match self.best_backup() {
             Some(backup) => self.restore(backup, &reason),
-            None => Finding::new(
+            None => Diagnosis::new(
                 NeedsSalvage,
                 format!("{reason}, and {}", self.describe_unsaved()),
             )
             .needing(Need::Backup, []),
         };
-        self.acceptable(finding, self.absences().next())
+        self.acceptable(diagnosis, self.absences().next())
     }
 
     fn describe_unsaved(self) -> String {
@@ -92,17 +92,17 @@ impl Stream<'_> {
     }
 
     /// A wiped queue shows no loss once its workers have finished more jobs than it had before. Other streams on its disk still do.
-    pub(super) fn judge_disk_of_queue(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn judge_disk_of_queue(self, seen: &SeenStream) -> Option<Diagnosis> {
         let neighbor = self.situation.label(&self.find_wiped_neighbor(seen)?);
         let reason = format!(
             "{} has come back without the messages of {neighbor}, so it can have lost these too",
             list(&seen.peers)
         );
-        let finding = Finding {
+        let diagnosis = Diagnosis {
             need: Need::Restore(Basis::Suspicion),
             ..self.restore(self.best_backup()?, &reason)
         };
-        Some(self.acceptable(finding, None))
+        Some(self.acceptable(diagnosis, None))
     }
 
     fn find_wiped_neighbor(self, seen: &SeenStream) -> Option<StreamKey> {
@@ -134,7 +134,7 @@ impl Stream<'_> {
     }
 
     /// A server reports dropped messages for as long as it has the stream, so only a restore ends that.
-    pub(super) fn judge_damage(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn judge_damage(self, seen: &SeenStream) -> Option<Diagnosis> {
         self.situation.dropped_bytes.get(self.key)?;
         let loss = (self.absences()).find(|absence| absence.kind == AbsenceKind::MessagesGone)?;
         let reason = format!(
@@ -146,7 +146,7 @@ impl Stream<'_> {
     }
 
     /// Finds a stream that has lost what its backup has.
-    pub(super) fn judge_history(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn judge_history(self, seen: &SeenStream) -> Option<Diagnosis> {
         let loss = self
             .absences()
             .find(|absence| absence.kind == AbsenceKind::MessagesGone && absence.is_major())?;
@@ -158,7 +158,7 @@ impl Stream<'_> {
                 .seen_first(self.key)
                 .is_none_or(|one| one.info.state.last_seq < seen.info.state.last_seq)
         {
-            return Some(Finding::new(
+            return Some(Diagnosis::new(
                 Repairing,
                 "the mirror is copying its upstream again",
             ));
@@ -181,11 +181,11 @@ impl Stream<'_> {
         self.judge_loss(seen, loss)
     }
 
-    fn judge_loss(self, seen: &SeenStream, loss: &Absence) -> Option<Finding> {
-        let choice = |backup: &Backup, detail| Finding {
+    fn judge_loss(self, seen: &SeenStream, loss: &Absence) -> Option<Diagnosis> {
+        let choice = |backup: &Backup, detail| Diagnosis {
             need: Need::Choice,
             evidence: Some(backup.clone()),
-            ..Finding::new(Unknown, detail)
+            ..Diagnosis::new(Unknown, detail)
         };
         if let (newest, Some(orphan)) = self.newest_and_orphan()?
             && newest.messages > 0
@@ -214,19 +214,19 @@ impl Stream<'_> {
             backup.messages,
             self.how_to_read(Some(backup))
         );
-        let finding = if self.is_new_copy(seen) {
-            Finding::new(Unknown, replaced)
+        let diagnosis = if self.is_new_copy(seen) {
+            Diagnosis::new(Unknown, replaced)
         } else if Self::has_more_than(seen, backup) {
             choice(backup, replaced)
         } else {
-            let mut finding =
+            let mut diagnosis =
                 self.restore(backup, &format!("{summary}, and has {now} now ({dismiss})"));
-            if loss.may_be_finished && finding.need == Need::Restore(Basis::Fact) {
-                finding.need = Need::Restore(Basis::Suspicion);
+            if loss.may_be_finished && diagnosis.need == Need::Restore(Basis::Fact) {
+                diagnosis.need = Need::Restore(Basis::Suspicion);
             }
-            finding
+            diagnosis
         };
-        Some(self.acceptable(finding, Some(loss)))
+        Some(self.acceptable(diagnosis, Some(loss)))
     }
 
     /// Names the cause of a loss, if the only server of the stream has restarted without its messages.

@@ -1,9 +1,9 @@
-//! Turns the verdicts on the links of a mirror or a stream with sources into findings.
+//! Turns the verdicts on the links of a mirror or a stream with sources into diagnoses.
 
 use serde_json::Value;
 
 use super::stream::Stream;
-use crate::finding::Finding;
+use crate::diagnosis::Diagnosis;
 use crate::options::TriageOptions;
 use crate::result::Case::Unknown;
 use crate::situation::Situation;
@@ -224,7 +224,7 @@ impl<'a> Stream<'a> {
     }
 
     /// Finds a mirror that was set back. A restore can't replace it, because its snapshot is damaged.
-    pub(super) fn judge_surplus(self) -> Option<Finding> {
+    pub(super) fn judge_surplus(self) -> Option<Diagnosis> {
         let Self { situation, key, .. } = self;
         let surplus = (situation.surpluses.get(key)).filter(|_| !self.is_dismissed())?;
         let detail = format!(
@@ -232,6 +232,6 @@ impl<'a> Stream<'a> {
             describe_surplus(*surplus),
             self.deletion_warning()
         );
-        Some(self.acceptable(Finding::new(Unknown, detail), None))
+        Some(self.acceptable(Diagnosis::new(Unknown, detail), None))
     }
 }

@@ -2,7 +2,7 @@
 
 pub(crate) mod accidents;
 pub(crate) mod assessment;
-pub(crate) mod diagnosis;
+pub(crate) mod cases;
 mod doubts;
 pub(crate) mod fullness;
 pub(crate) mod gaps;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use time::Duration;
 
 use crate::audit::span_text;
-use crate::finding::Finding;
+use crate::diagnosis::Diagnosis;
 use crate::options::TriageOptions;
 use crate::outage::{Basis, Need};
 use crate::result::Case::{NeedsRestore, Unknown};
@@ -116,14 +116,18 @@ impl<'a> Stream<'a> {
         }
     }
 
-    /// Lets the user accept a finding. It can be recorded only beside a backup that shows the `absence`.
-    pub(super) fn acceptable(self, mut finding: Finding, absence: Option<&Absence>) -> Finding {
+    /// Lets the user accept a diagnosis. It can be recorded only beside a backup that shows the `absence`.
+    pub(super) fn acceptable(
+        self,
+        mut diagnosis: Diagnosis,
+        absence: Option<&Absence>,
+    ) -> Diagnosis {
         let pattern = Pattern::escape(&self.name_of(absence));
         match absence.and_then(Absence::backup) {
-            Some(_) => finding.acceptances.push(pattern),
-            None => finding.dismissals.push(pattern),
+            Some(_) => diagnosis.acceptances.push(pattern),
+            None => diagnosis.dismissals.push(pattern),
         }
-        finding
+        diagnosis
     }
 
     pub(crate) fn is_dismissed(self) -> bool {
@@ -140,7 +144,7 @@ impl<'a> Stream<'a> {
         format!("{}{}", backup.path.display(), at.unwrap_or_default())
     }
 
-    pub(crate) fn restore(self, backup: &Backup, reason: &str) -> Finding {
+    pub(crate) fn restore(self, backup: &Backup, reason: &str) -> Diagnosis {
         let age_ns = self.situation.time_ns - backup.taken_at.unix_timestamp_nanos();
         let age = Duration::nanoseconds(age_ns.try_into().unwrap_or(0));
         let age = span_text(age.try_into().unwrap_or_default());
@@ -165,15 +169,15 @@ impl<'a> Stream<'a> {
             true => Basis::Fact,
             false => Basis::Suspicion,
         };
-        let finding = Finding {
+        let diagnosis = Diagnosis {
             need: Need::Restore(basis),
             evidence: Some(backup.clone()),
             backup: Some(backup.clone()),
-            ..Finding::new(NeedsRestore, detail)
+            ..Diagnosis::new(NeedsRestore, detail)
         };
         let call = self.situation.call();
         if call.members.is_empty() {
-            return finding;
+            return diagnosis;
         }
         let placement = Placement::new(&saved.map_or(Value::Null, Value::Object), 0);
         // The stream that exists has its own reservation.
@@ -184,15 +188,15 @@ impl<'a> Stream<'a> {
         let lacking = placement
             .replicas
             .saturating_sub(holders.len() + placement.spares(call, &holders, None).len());
-        finding.with_new_nodes(placement, lacking)
+        diagnosis.with_new_nodes(placement, lacking)
     }
 
-    pub(super) fn if_lasting(self, finding: Finding) -> Finding {
+    pub(super) fn if_lasting(self, diagnosis: Diagnosis) -> Diagnosis {
         match self.situation.observed.is_lasting {
-            true => finding,
-            false => Finding::new(
+            true => diagnosis,
+            false => Diagnosis::new(
                 Unknown,
-                format!("{}; that can be temporary", finding.detail),
+                format!("{}; that can be temporary", diagnosis.detail),
             )
             .needing(Need::Nothing, []),
         }

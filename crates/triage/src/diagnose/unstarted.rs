@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::stream::Stream;
-use crate::finding::{Finding, list};
+use crate::diagnosis::{Diagnosis, list};
 use crate::outage::{Basis, Need};
 use crate::result::Case::Unknown;
 use lifeboat_engine::internal::survey::SeenStream;
@@ -23,18 +23,18 @@ fn describe(errors: &BTreeMap<String, String>) -> String {
 
 impl Stream<'_> {
     /// Judges a stream of which no replica runs, from the error of each server.
-    pub(super) fn judge_unstarted_stream(self, errors: &BTreeMap<String, String>) -> Finding {
+    pub(super) fn judge_unstarted_stream(self, errors: &BTreeMap<String, String>) -> Diagnosis {
         let detail = describe(errors);
         if self.situation.call().members.is_empty() {
-            return self.if_lasting(Finding::salvage(Basis::Fact, errors.keys(), detail));
+            return self.if_lasting(Diagnosis::salvage(Basis::Fact, errors.keys(), detail));
         }
         // A cluster keeps the name of the stream, so only its deletion makes room for a salvage.
         let remedy = "Read the log. If the files are damaged, copy the disk, and run `lifeboat salvage` on the copy and your backups. Only when the salvage has the messages, delete the stream, which removes its files, and restore the salvage";
-        Finding::new(Unknown, format!("{detail}. {remedy}"))
+        Diagnosis::new(Unknown, format!("{detail}. {remedy}"))
     }
 
     /// Finds a single replica that does not start, while all others run, form a majority, and agree with their leader.
-    pub(super) fn judge_unstarted_replica(self, seen: &SeenStream) -> Option<Finding> {
+    pub(super) fn judge_unstarted_replica(self, seen: &SeenStream) -> Option<Diagnosis> {
         let errors = self.situation.observed.health.streams.get(self.key)?;
         let (node, error) = errors.first_key_value()?;
         let is_unstarted = error.contains(STORE_ERROR) && !seen.replicas.contains_key(node);
@@ -46,6 +46,6 @@ impl Stream<'_> {
             && seen.leaders() == 1
             && differences.iter().all(|(_, other)| *other == node);
         (is_unstarted && are_others_sound)
-            .then(|| Finding::new(Unknown, describe(errors)).needing(Need::NewReplica, [node]))
+            .then(|| Diagnosis::new(Unknown, describe(errors)).needing(Need::NewReplica, [node]))
     }
 }

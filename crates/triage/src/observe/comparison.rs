@@ -34,7 +34,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::audit::{
     Facts, LoginLosses, SystemBackups, Unchecked, compare_with_backups, facts_of, find_login_gap,
 };
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::options::TriageOptions;
 use crate::situation::{AccountLogins, Situation};
 use lifeboat_client::internal::Connection;

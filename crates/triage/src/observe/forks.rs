@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::audit::SystemBackups;
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::options::TriageOptions;
 use crate::situation::{AccountLogins, Situation};
 use lifeboat_client::internal::RequestError;

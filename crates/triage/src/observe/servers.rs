@@ -11,7 +11,7 @@ use crate::audit::{
     Obstacle, SystemBackups, TierCheck, account_names, find_obstacles, read_settings, starts_of,
 };
 use crate::diagnose::fullness::find_lasting_limit;
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::options::TriageOptions;
 use crate::result::NodeState;
 use crate::situation::{

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, timeout_at};
 
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::situation::{AccountLogins, Situation};
 use lifeboat_client::internal::Connection;
 use lifeboat_engine::internal::backup::for_each_account;

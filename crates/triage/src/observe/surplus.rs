@@ -10,7 +10,7 @@
 use tokio::time::{Instant, timeout_at};
 
 use super::forks::Unread;
-use crate::finding::list;
+use crate::diagnosis::list;
 use crate::situation::{AccountLogins, Situation};
 
 use lifeboat_client::internal::StreamInfo;

@@ -19,7 +19,7 @@
 use std::collections::BTreeSet;
 
 use super::stream::Stream;
-use crate::finding::{Finding, Findings, list};
+use crate::diagnosis::{Diagnoses, Diagnosis, list};
 use crate::options::TriageOptions;
 use crate::outage::{Basis, Need};
 use crate::result::Case::{Blocked, Healthy, Repairing, Unknown};
@@ -31,7 +31,7 @@ use lifeboat_engine::internal::survey::{Difference, Placement, Quorum, SeenStrea
 use lifeboat_model::internal::config::Storage;
 use lifeboat_model::internal::{NameFilter, PLACEHOLDER_PREFIX, count};
 
-pub(crate) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findings {
+pub(crate) fn diagnose(situation: &Situation, options: &TriageOptions) -> Diagnoses {
     let mut keys = BTreeSet::from_iter(
         situation
             .observed
@@ -64,16 +64,16 @@ pub(crate) fn diagnose(situation: &Situation, options: &TriageOptions) -> Findin
 }
 
 impl Stream<'_> {
-    fn judge(self) -> Finding {
+    fn judge(self) -> Diagnosis {
         let Self { situation, key, .. } = self;
         if let Some(fault) = situation.account_fault(&key.account) {
-            return Finding::blocked(
+            return Diagnosis::blocked(
                 Condition::Account,
                 format!("its account {fault}, which removes no data; delete nothing"),
             );
         }
         if self.is_being_replaced() {
-            return Finding::new(
+            return Diagnosis::new(
                 Unknown,
                 "its replacement is running, or was killed, so it accepts no messages; wait for it, or repair it. If the old stream was deleted, it is saved in a directory named *-replaced-*, and can be newer than any backup",
             );
@@ -86,12 +86,12 @@ impl Stream<'_> {
             .health
             .detached(key, &situation.observed.last);
         if !detached.is_empty() {
-            return Finding::blocked(
+            return Diagnosis::blocked(
                 Condition::Restart,
                 format!("{} started before its account was known", list(&detached)),
             );
         } else if has_marker(&seen.info.config) {
-            return Finding::new(
+            return Diagnosis::new(
                 Unknown,
                 "its restore is running, or was killed; wait for it, or repeat it",
             );
@@ -109,7 +109,7 @@ impl Stream<'_> {
             .or_else(|| self.judge_disk_of_queue(seen))
             .or_else(|| self.judge_fullness(seen))
             .unwrap_or_else(|| {
-                Finding::new(
+                Diagnosis::new(
                     Healthy,
                     format!(
                         "{} on {}",
@@ -131,17 +131,17 @@ impl Stream<'_> {
         }
     }
 
-    fn judge_room(self, seen: &SeenStream) -> Option<Finding> {
+    fn judge_room(self, seen: &SeenStream) -> Option<Diagnosis> {
         let mut obstacles = self.situation.obstacles.iter();
         let obstacle = obstacles.find(|obstacle| obstacle.affects(self.key, seen))?;
-        Some(Finding::blocked(
+        Some(Diagnosis::blocked(
             Condition::Room,
             obstacle.describe(&self.situation.observed.last),
         ))
     }
 
     /// Finds disks that have more than the leader serves.
-    fn judge_disks(self, seen: &SeenStream) -> Option<Finding> {
+    fn judge_disks(self, seen: &SeenStream) -> Option<Diagnosis> {
         let differences = self.situation.differences(self.key, seen);
         let &(worst, node) = differences
             .first()
@@ -166,7 +166,7 @@ impl Stream<'_> {
         // A leader that is cut off, or was not there before, can merely be late.
         let was_seen = self.situation.observed.first.streams.contains_key(self.key);
         if !was_seen || !self.undecided.is_empty() || seen.store() == Storage::Memory {
-            return Some(Finding::new(Unknown, detail).needing(Need::Time, [node]));
+            return Some(Diagnosis::new(Unknown, detail).needing(Need::Time, [node]));
         }
         let basis = if led.last_seq == 0 {
             Basis::Fact
@@ -179,14 +179,14 @@ impl Stream<'_> {
         } else {
             Some(node.as_str())
         };
-        Some(self.if_lasting(Finding {
+        Some(self.if_lasting(Diagnosis {
             preferred_disk: preferred.map(str::to_owned),
-            ..Finding::salvage(basis, disks, detail)
+            ..Diagnosis::salvage(basis, disks, detail)
         }))
     }
 
     /// Finds replicas whose servers are gone, and says why they are not replaced.
-    fn judge_group(self, seen: &SeenStream) -> Option<Finding> {
+    fn judge_group(self, seen: &SeenStream) -> Option<Diagnosis> {
         let (situation, placement) = (self.situation, Placement::of(seen));
         let (call, mut quorum) = (situation.call(), seen.quorum(situation.call()));
         let mut absent =
@@ -225,35 +225,35 @@ impl Stream<'_> {
             .filter(|one| one.1)
             .map(|one| one.0)
             .collect();
-        let mut finding = Finding {
+        let mut diagnosis = Diagnosis {
             missing,
-            ..Finding::new(Blocked, detail)
+            ..Diagnosis::new(Blocked, detail)
         }
         .with_new_nodes(placement, lacking.saturating_sub(spares));
         if states.iter().any(|state| *state != NodeState::Lost) {
-            finding.case = Unknown;
-            finding
+            diagnosis.case = Unknown;
+            diagnosis
                 .detail
                 .extend(["; it repairs itself with the return of ", &list(absent)]);
-        } else if finding.missing.is_empty() {
-            finding.case = Repairing;
-            finding
+        } else if diagnosis.missing.is_empty() {
+            diagnosis.case = Repairing;
+            diagnosis
                 .detail
                 .push_str("; the cluster has the servers to replace the others; if that takes over two minutes, lower `num_replicas` to those that respond, and raise it again");
         } else if lacks_quorum {
-            finding.detail.push_str("; messages that had reached only the lost servers are lost, and consumers can start again");
-            finding = self.unless_outdated(seen, finding);
+            diagnosis.detail.push_str("; messages that had reached only the lost servers are lost, and consumers can start again");
+            diagnosis = self.unless_outdated(seen, diagnosis);
         }
-        Some(finding)
+        Some(diagnosis)
     }
 
     /// A server that was down can be the only one left. The cluster needs the same repair, but then the backup has more.
-    fn unless_outdated(self, seen: &SeenStream, finding: Finding) -> Finding {
+    fn unless_outdated(self, seen: &SeenStream, diagnosis: Diagnosis) -> Diagnosis {
         let newer = self
             .best_backup()
             .filter(|backup| seen.ends_before(backup.last_sequence, backup.taken_at));
         let Some(backup) = newer.filter(|_| !self.is_dismissed()) else {
-            return finding;
+            return diagnosis;
         };
         let nodes = list(seen.replicas.keys());
         let restore = self.restore(
@@ -262,22 +262,22 @@ impl Stream<'_> {
                 "most of its servers are lost, and its replica on {nodes} is older than its backup"
             ),
         );
-        Finding {
+        Diagnosis {
             // The servers with the newer messages are declared lost, and the replica has nothing newer than the backup.
             need: Need::Restore(Basis::Fact),
-            missing: finding.missing,
-            new_nodes: finding.new_nodes,
+            missing: diagnosis.missing,
+            new_nodes: diagnosis.new_nodes,
             ..restore
         }
     }
 
-    fn judge_progress(self, seen: &SeenStream) -> Option<Finding> {
+    fn judge_progress(self, seen: &SeenStream) -> Option<Diagnosis> {
         if let Some(slow) = self
             .undecided
             .iter()
             .find(|node| seen.peers.contains(*node))
         {
-            return Some(Finding::new(
+            return Some(Diagnosis::new(
                 Unknown,
                 format!("{slow} has not reported its replica in time"),
             ));
@@ -287,7 +287,7 @@ impl Stream<'_> {
                     format!("{node} has {}", count(one.state.messages, "message"))
                 }));
             return Some(
-                Finding::new(
+                Diagnosis::new(
                     Unknown,
                     format!(
                         "its replicas do not agree on a leader ({})",
@@ -304,8 +304,8 @@ impl Stream<'_> {
             seen.info.state.last_seq
         );
         Some(match worst == Difference::CatchingUp {
-            true => Finding::new(Repairing, format!("{detail}, and is catching up")),
-            false => Finding::new(Unknown, format!("{detail}, and does not advance"))
+            true => Diagnosis::new(Repairing, format!("{detail}, and is catching up")),
+            false => Diagnosis::new(Unknown, format!("{detail}, and does not advance"))
                 .needing(Need::Time, [node]),
         })
     }

@@ -10,10 +10,10 @@ use lifeboat_engine::internal::losses::Backup;
 use lifeboat_engine::internal::survey::Placement;
 use lifeboat_model::internal::finding::Severity;
 
-pub(crate) type Findings = BTreeMap<StreamKey, Finding>;
+pub(crate) type Diagnoses = BTreeMap<StreamKey, Diagnosis>;
 
 #[derive(Debug)]
-pub(crate) struct Finding {
+pub(crate) struct Diagnosis {
     pub(crate) case: Case,
     pub(crate) detail: String,
     pub(crate) missing: Vec<Condition>,
@@ -33,7 +33,7 @@ pub(crate) struct Finding {
     pub(crate) new_nodes: Option<(Placement, usize)>,
 }
 
-impl Finding {
+impl Diagnosis {
     pub(crate) fn new(case: Case, detail: impl Into<String>) -> Self {
         Self {
             case,
