@@ -18,6 +18,7 @@ use lifeboat_engine::internal::losses::{
     Backup, BackupContent, BackupFlaw, Confirmation, ConfirmationFile, RejectedBackup,
     find_backups_of,
 };
+use lifeboat_model::internal::finding::{Finding, topics};
 use lifeboat_model::internal::{Identity, NameFilter, Origin};
 use lifeboat_triage::internal::audit::{SavedAccount, SystemBackups};
 
@@ -349,7 +350,7 @@ fn describe_holds(holds: &[Hold], location: &str) -> Option<String> {
 fn backup_of(stream: &StreamAtPoint, location: &str) -> Backup {
     let missing = stream
         .is_incomplete
-        .then(|| String::from("it lacks messages or consumers"));
+        .then(|| Finding::new(topics::INCOMPLETE_BACKUP, "it lacks messages or consumers"));
     Backup {
         path: location.into(),
         taken_at: stream.read_until,

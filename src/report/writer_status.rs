@@ -33,7 +33,7 @@ impl Target for Repository {
     }
 
     fn missing(round: &Round) -> Vec<String> {
-        round.point.missing.clone()
+        round.point.missing.sentences()
     }
 
     fn accounts<'a>(&'a self, round: &'a Round) -> Vec<(&'a str, &'a Round)> {

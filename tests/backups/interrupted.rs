@@ -181,7 +181,7 @@ async fn a_backup_has_the_keys_that_are_updated_meanwhile() {
     put(BULK.0 - 1).await;
     let summary = backup.await.unwrap();
     assert_eq!(summary.manifest.messages, BULK.0);
-    let notes = summary.notes.join("\n");
+    let notes = summary.notes.sentences().join("\n");
     assert!(notes.contains("was completed"), "{notes}");
 }
 

@@ -33,7 +33,7 @@ async fn every_command_shows_the_notes_of_the_manifest() {
         [&account, &stream, &converted].map(|path| path.to_str().unwrap());
     let mut outputs = vec![context.call(&["backup", "account", account])];
     let manifest = read_json(&context.path("b").join(STREAM).join("lifeboat.json"));
-    let note = manifest["notes"][0].as_str().unwrap();
+    let note = manifest["notes"][0]["text"].as_str().unwrap();
     assert!(note.contains("one by one"), "{note}");
     for backup in [account, stream] {
         for command in ["verify", "info"] {
@@ -352,7 +352,10 @@ async fn subject_keeps_its_state_among_more_subjects_than_a_page_has() {
         context.publish_bulk(STREAM, LARGE, 1).await;
     };
     let saving = back_up_stream(&connection, STREAM, &backup, options, began.clone());
-    assert_eq!(tokio::join!(saving, evict).0.unwrap().missing, [""; 0]);
+    assert_eq!(
+        tokio::join!(saving, evict).0.unwrap().missing.sentences(),
+        [""; 0]
+    );
 
     context.delete_stream(STREAM).await;
     let _restored = context.restore(&backup, None).await;

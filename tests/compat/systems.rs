@@ -1,5 +1,8 @@
 //! The backups and repositories of whole systems.
 
+use lifeboat_archive::internal::offline::{SystemFiles, read_notes};
+use lifeboat_model::internal::finding::{Detail, topics};
+
 use crate::support::{Lifeboat, root};
 
 #[rstest::rstest]
@@ -35,4 +38,33 @@ fn the_first_formats_open(#[case] sample: &str) {
             assert!(info.contains(expected), "{info}");
         }
     }
+}
+
+/// Account `billing` had no login, and the messages of `shop/CARTS` were read one by one. The first sample says that in
+/// sentences, with manifests and repositories of version 5. The second has findings, and version 6.
+#[rstest::rstest]
+fn what_a_backup_lacks_keeps_its_account(#[values("system-1-sentences", "system-2")] sample: &str) {
+    let samples = root().join("tests/compat/samples").join(sample);
+    let backup = samples.join("backup");
+
+    let record = SystemFiles::open(&backup).unwrap().record;
+    let lack = record.missing.first().unwrap();
+    assert_eq!(lack.topic, topics::INCOMPLETE_BACKUP);
+    assert!(
+        lack.concerns_account("billing") && lack.is(Detail::AccountStreams),
+        "{lack:?}"
+    );
+    let notes = read_notes(&backup);
+    let note = notes.first().unwrap();
+    assert_eq!(note.place.path(), "shop/CARTS");
+    assert!(note.text.contains("one by one"), "{note}");
+
+    let lifeboat = Lifeboat::new();
+    let repository = samples.join("repository").display().to_string();
+    let export = |more: &[&str]| {
+        lifeboat.call(&[&["repo", "export", "--json", "--repo", &repository], more].concat())
+    };
+    let whole = export(&["whole"]).expect_code(12).json();
+    assert_eq!(whole["missing"], serde_json::json!([lack.text]));
+    let _complete = export(&["shop", "--include", "shop/*"]).expect_code(0);
 }

@@ -310,9 +310,9 @@ async fn a_part_of_an_interrupted_writer_is_never_used() {
 #[tokio::test]
 async fn a_later_format_is_neither_read_nor_changed() {
     let context = four_points().await;
-    let text = r#"{"version":6}"#;
+    let text = r#"{"version":7}"#;
     let digest = crate::support::context::sha256(text.as_bytes());
-    let text = format!(r#"{{"version":6,"sha256":"{digest}"}}"#);
+    let text = format!(r#"{{"version":7,"sha256":"{digest}"}}"#);
     fs::write(&context.objects("points/*")[3], text).unwrap();
     for line in [
         "backup account",

@@ -1,16 +1,17 @@
-//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old key. [`remarks`] reads the
-//! sentences of all releases.
+//! The layouts of release 1b3dcf3, as tables. No other module of this crate contains an old key. `remarks` reads the
+//! sentences that releases up to 0.2.0 have stored.
 //!
 //! That release also wrote version 1, but under the key `format`. Each function converts a file to the current
 //! layout, and leaves a file in the current layout unchanged.
 
-pub mod remarks;
+mod remarks;
 
 use std::path::Path;
 
 use serde_json::{Map, Value};
 
 use crate::files;
+pub use remarks::{upgrade_lists, upgrade_system_record};
 
 /// Pairs of an old and a current name.
 type Names = &'static [(&'static str, &'static str)];
@@ -49,6 +50,11 @@ const STAGING_SUFFIX_LENGTH: usize = 6;
 
 /// Converts `lifeboat.json`.
 pub(crate) fn upgrade_manifest(document: &mut Value) {
+    upgrade_first_manifest(document);
+    upgrade_lists(document);
+}
+
+fn upgrade_first_manifest(document: &mut Value) {
     let Some(manifest) = old_layout(document) else {
         return;
     };
@@ -71,6 +77,14 @@ pub(crate) fn upgrade_manifest(document: &mut Value) {
 
 /// Converts `lifeboat-account.json`.
 pub(crate) fn upgrade_account_record(document: &mut Value) {
+    upgrade_first_account_record(document);
+    upgrade_lists(document);
+    if let Some(Value::Object(streams)) = document.get_mut("streams") {
+        streams.values_mut().for_each(upgrade_lists);
+    }
+}
+
+fn upgrade_first_account_record(document: &mut Value) {
     let Some(record) = old_layout(document) else {
         return;
     };

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use lifeboat_model::internal::finding::{Finding, Findings, Topic, topics};
+
 /// The level of a check. Each level includes the levels before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -127,6 +129,15 @@ impl DefectKind {
             level,
             place: shorten(place.into()),
             detail: shorten(detail.into()),
+            recorded: None,
+        }
+    }
+
+    /// Creates the defect for something that a backup has recorded as missing.
+    pub(crate) fn of_lack(self, place: &str, lack: &Finding) -> Defect {
+        Defect {
+            recorded: Some(Box::new(lack.topic)),
+            ..self.at(place, &lack.text)
         }
     }
 
@@ -194,9 +205,20 @@ pub struct Defect {
     pub place: String,
     /// Description.
     pub detail: String,
+    /// The topic under which the backup has recorded it.
+    #[serde(skip)]
+    recorded: Option<Box<Topic>>,
 }
 
 impl Defect {
+    /// Returns the topic of a part that is missing.
+    pub fn topic(&self) -> Topic {
+        *self
+            .recorded
+            .as_deref()
+            .unwrap_or(&topics::INCOMPLETE_BACKUP)
+    }
+
     /// Creates the defect of a part that this release can't read. `evidence` is a clause such as "it has version 9".
     pub(crate) fn later_format(place: impl Into<String>, evidence: impl fmt::Display) -> Self {
         DefectKind::LaterFormat.at(place, format!("{evidence}; upgrade Lifeboat"))
@@ -283,6 +305,21 @@ impl Defects {
     pub fn serious(&self) -> impl Iterator<Item = &Defect> {
         let defects = self.kept.iter();
         defects.filter(|defect| defect.severity > Severity::Note)
+    }
+
+    /// Returns the kept defects of the parts that are missing.
+    pub fn of_missing_parts(&self) -> impl Iterator<Item = &Defect> {
+        self.kept
+            .iter()
+            .filter(|defect| defect.severity == Severity::Missing)
+    }
+
+    /// Describes the parts that are missing.
+    pub fn missing(&self) -> Findings {
+        let defects = self.of_missing_parts();
+        defects
+            .map(|defect| Finding::new(defect.topic(), defect.to_string()))
+            .collect()
     }
 
     /// Returns the kept defects of the parts that this release can't read.

@@ -12,7 +12,7 @@ use lifeboat_archive::internal::offline::{
 };
 use lifeboat_archive::internal::{BackupLayout, Level};
 use lifeboat_model::internal::config::config_to_create;
-use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The configurations in a backup, and what it lacks.
 #[derive(Default)]
@@ -39,12 +39,11 @@ pub(crate) fn read(path: &Path) -> Result<BackupConfigs> {
     let account = AccountFiles::open(path)?;
     let (backups, defects) = open_streams(&account)?;
     defects.check().map_err(OfflineError::from)?;
-    configs.findings.add_all(
-        topics::INCOMPLETE_BACKUP,
+    configs.findings.extend(
         account
             .record
             .iter()
-            .flat_map(|record| record.missing_streams()),
+            .flat_map(|record| record.missing_streams().under(topics::INCOMPLETE_BACKUP)),
     );
     for backup in backups.values() {
         configs.add(backup)?;
@@ -86,10 +85,8 @@ impl BackupConfigs {
         let evidence = backup.state().map(|state| Evidence::of_backup(&state));
         positions.evidence = evidence.unwrap_or_default();
         self.positions.insert(name.clone(), positions);
-        for text in backup.missing_consumers() {
-            let finding = Finding::new(topics::INCOMPLETE_BACKUP, text);
-            self.findings.push(finding.of_stream(&name));
-        }
+        self.findings
+            .extend(backup.missing_consumers().of_stream(&name));
         (self.files).push((ConfigFile::Stream { name, config }, path.clone()));
         self.streams.push(path.clone());
         Ok(())

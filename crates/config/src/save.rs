@@ -12,7 +12,6 @@ use super::error::{ConfigFilesError, Result};
 use super::file::{consumer_file, stream_file, write};
 use super::saved_positions::{Positions, write_positions};
 use super::witnesses::Evidence;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::is_valid_name;
 use lifeboat_archive::internal::offline::Staging;
 use lifeboat_client::internal::{
@@ -327,8 +326,7 @@ impl SaveSummary {
     fn record_data(&mut self, name: &str, saved: Result<(SavedData, BackupSummary)>) -> Result<()> {
         match saved {
             Ok((data, backup)) => {
-                let findings = findings_of(&backup.missing, &backup.notes);
-                self.findings.extend(findings.about_stream(name));
+                self.findings.extend(backup.findings().about_stream(name));
                 self.data.push(data);
             }
             // A write error would affect the next stream as well.

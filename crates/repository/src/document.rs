@@ -8,14 +8,16 @@ use serde_json::{Map, Value};
 
 use crate::error::{RepositoryError, Result};
 use crate::store::Store;
+use lifeboat_archive::internal::compat;
 use lifeboat_archive::internal::offline::sha256;
 use lifeboat_model::internal::Sequences;
 
 /// The version of the format of repositories. Version 2 added accounts, losses, steps of the clock, dropped streams,
 /// reserved numbers and changes of recipients. Version 3 added holds and the time of the first message. Version 4 added
 /// recoveries and accepted losses. Version 5 added the limits of streams, the progress of all
-/// consumers, the requests of clients, the damages of incidents, and incidents that cover later losses.
-const VERSION: u64 = 5;
+/// consumers, the requests of clients, the damages of incidents, and incidents that cover later losses. Version 6 has
+/// findings in place of sentences.
+const VERSION: u64 = 6;
 /// The most values in a document. Each needs over 100 bytes of memory.
 const MAX_VALUES: usize = 3_000_000;
 
@@ -98,8 +100,18 @@ pub(crate) fn decode<T: DeserializeOwned>(name: &str, text: &[u8]) -> Result<T> 
             object: name.to_owned(),
             version,
         }),
-        Some(_) | None => serde_json::from_value(Value::Object(document)).map_err(invalid),
+        Some(_) | None => serde_json::from_value(upgrade(document)).map_err(invalid),
     }
+}
+
+/// Converts the sentences that the points of accounts and systems have up to version 5.
+fn upgrade(document: Map<String, Value>) -> Value {
+    let mut document = Value::Object(document);
+    compat::upgrade_lists(&mut document);
+    if let Some(record) = document.get_mut("record") {
+        compat::upgrade_system_record(record);
+    }
+    document
 }
 
 /// Reads a document, if it exists.

@@ -15,7 +15,6 @@ use crate::keys::Identities;
 use crate::point::{Point, StreamAtPoint, time_text};
 use crate::repository::Repository;
 use crate::scratch::Scratch;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{
     AccountCounts, AccountRecord, BackupFiles, Manifest, OfflineError, Staging, StreamRecord,
     replace_messages,
@@ -179,11 +178,14 @@ impl Repository {
             {
                 return Err(error);
             }
-            let mut missing = findings_of(&record.missing(), &[]);
+            let mut missing = record.missing();
             for finding in find_old_states(point, names) {
                 // A later restore of the backup reports the failure too. Which streams are selected is the user's choice.
                 if finding.topic == topics::OUTDATED_STREAM {
-                    record.unexplained.push(finding.text.clone());
+                    record.unexplained.push(Finding {
+                        topic: topics::INCOMPLETE_BACKUP,
+                        ..finding.clone()
+                    });
                 }
                 missing.push(finding);
             }

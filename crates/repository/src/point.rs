@@ -23,6 +23,7 @@ use crate::requests::StoredRequests;
 use crate::store::Store;
 use lifeboat_engine::internal::backup::Baseline;
 use lifeboat_model::internal::accident::Request;
+use lifeboat_model::internal::finding::{Finding, Findings, stored, topics};
 use lifeboat_model::internal::{Origin, Sequences, sequences_as_text};
 
 const DROPPED: &str = "`repo prune` has removed it from this point";
@@ -47,8 +48,9 @@ pub struct Point {
     pub added_bytes: u64,
     /// The streams that were not read for this point. It has their earlier state, if there is one.
     pub unconfirmed: BTreeMap<String, Unconfirmed>,
-    /// What the account had and the point lacks, in sentences.
-    pub missing: Vec<String>,
+    /// What the account had and the point lacks.
+    #[serde(with = "stored")]
+    pub missing: Findings,
     /// The account that it was read from. That of the first format is unknown.
     #[serde(default)]
     pub origin: Origin,
@@ -59,7 +61,8 @@ pub struct Point {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) clock_steps: Vec<ClockStep>,
     /// What is missing between streams, or is not part of any.
-    pub(crate) unexplained: Vec<String>,
+    #[serde(with = "stored")]
+    pub(crate) unexplained: Findings,
     /// The incidents so far, apart from those that a prune has taken over.
     pub(crate) incidents: Vec<Incident>,
     /// The requests that the servers have announced since the previous point.
@@ -214,9 +217,14 @@ impl Point {
         // A point does not lack a stream that its backup has not selected, although a restore names that stream.
         let unconfirmed = self.unconfirmed.remove(stream);
         if unconfirmed.is_none_or(|unconfirmed| unconfirmed.failure.is_some()) {
-            self.missing
-                .push(format!("stream {stream} is missing: {DROPPED}"));
+            self.add_lack(stream, format!("stream {stream} is missing: {DROPPED}"));
         }
+    }
+
+    /// Records that it lacks a stream, or a part of it.
+    pub(crate) fn add_lack(&mut self, stream: &str, text: String) {
+        self.missing
+            .push(Finding::new(topics::INCOMPLETE_BACKUP, text).of_stream(stream));
     }
 
     /// Removes what it has added, for a list that shows it a second time.

@@ -8,7 +8,6 @@ use crate::command::output::start_output;
 use crate::command::{Outcome, connect, interruption};
 use crate::report::{account_backup_json, account_backup_text};
 use crate::ui::{self, AccountBars};
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{StreamRecord, read_notes, resumable_path};
 use lifeboat_engine::internal::backup::{
     AccountOptions, AccountSummary, BackupError, back_up_account,
@@ -68,7 +67,7 @@ pub(crate) async fn run(options: BackupAccount) -> Outcome {
 
 fn findings_of_account(summary: &AccountSummary, selection: &NameFilter) -> Findings {
     let record = &summary.record;
-    let mut findings = findings_of(&record.unexplained, &[]);
+    let mut findings = record.unexplained.clone();
     for (name, stream) in &record.streams {
         match stream {
             StreamRecord::Saved { missing, .. } => {
@@ -77,12 +76,11 @@ fn findings_of_account(summary: &AccountSummary, selection: &NameFilter) -> Find
                     || read_notes(&summary.directory.join(name)),
                     |saved| saved.notes.clone(),
                 );
-                findings.extend(findings_of(&[], &notes).of_stream(name).prefixed(name));
-                findings.extend(findings_of(missing, &[]).about_stream(name));
+                findings.extend(notes.of_stream(name).prefixed(name));
+                findings.extend(missing.clone().about_stream(name));
             }
             StreamRecord::Failed { reason } => {
-                let failure = format!("stream {name} was not saved: {reason}");
-                findings.extend(findings_of(&[failure], &[]).of_stream(name));
+                findings.push(StreamRecord::describe_failure(name, reason));
             }
             StreamRecord::Excluded | StreamRecord::Deleted | StreamRecord::CreatedLater => {}
         }

@@ -12,7 +12,6 @@ use crate::command::repo_source::only_stream;
 use crate::command::{Outcome, connect};
 use crate::report::{backup_json, backup_text};
 use crate::ui::TransferProgress;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_client::internal::SnapshotOptions;
 use lifeboat_engine::internal::backup::{AccountOptions, BackupOptions, back_up_stream};
 use lifeboat_model::internal::finding::topics;
@@ -31,7 +30,7 @@ pub(crate) async fn run(options: BackupStream) -> Outcome {
     let summary = supervise(&connection, backup).await;
     progress.clear();
     let summary = summary?;
-    let findings = findings_of(&summary.missing, &summary.notes).of_stream(&options.stream);
+    let findings = summary.findings().of_stream(&options.stream);
     Conclusion::new(&findings, &options.backup.allow.allowances()).print(
         &options.output,
         || backup_json(&summary),

@@ -10,7 +10,6 @@ use crate::command::output::{start_output, with_notes};
 use crate::command::{Outcome, interruption};
 use crate::report::{system_backup_json, system_backup_text};
 use crate::ui::AccountBars;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::read_notes;
 use lifeboat_engine::internal::system::{SystemOptions, back_up_system};
 use lifeboat_model::internal::finding::topics;
@@ -47,7 +46,8 @@ async fn back_up(arguments: &BackupSystem, bars: &AccountBars, last_round: &Last
     .await?;
     bars.clear();
     let notes = read_notes(directory);
-    let mut findings = findings_of(&summary.missing(), &notes);
+    let mut findings = notes.clone();
+    findings.extend(summary.missing());
     if summary
         .accounts
         .values()
@@ -60,7 +60,7 @@ async fn back_up(arguments: &BackupSystem, bars: &AccountBars, last_round: &Last
     }
     Conclusion::new(&findings, &allowances).print(
         &arguments.output,
-        || with_notes(system_backup_json(&summary), &notes),
+        || with_notes(system_backup_json(&summary), &notes.sentences()),
         || system_backup_text(&summary),
     )
 }

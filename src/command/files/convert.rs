@@ -11,7 +11,6 @@ use crate::command::conclusion::Conclusion;
 use crate::command::offline::{read_store_keys, read_stream_config, run_with_progress};
 use crate::command::output::{start_output, with_sentences};
 use lifeboat_archive::internal::ArchiveFormat;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{
     AccountFiles, BackupFiles, Manifest, RewriteOptions, convert, convert_account,
 };
@@ -70,10 +69,7 @@ async fn run_on_account(options: Convert, rewrite_options: RewriteOptions) -> Ou
         lines.push(stream_line(manifest, &path));
         findings.extend(stream_findings(manifest, &path).about_stream(&manifest.stream));
     }
-    // The list of the account repeats what its streams lack.
-    let mut of_account = findings_of(&conversion.missing, &[]);
-    of_account.retain(|repeated| findings.iter().all(|finding| finding.text != repeated.text));
-    findings.extend(of_account);
+    findings.extend(conversion.missing.clone());
     let total = count(streams.len() as u64, "stream");
     lines.push(format!("{total} converted: {}", directory.display()));
     Conclusion::new(&findings, &options.allow.allowances()).print(

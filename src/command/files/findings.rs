@@ -3,19 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lifeboat_archive::internal::compat::remarks::findings_of;
+use lifeboat_archive::internal::Defects;
 use lifeboat_archive::internal::offline::{AccountReport, SystemReport, VerifyReport, read_notes};
-use lifeboat_archive::internal::{Defects, Severity};
 use lifeboat_model::internal::finding::{Finding, Findings, Topic};
 
-/// Returns the notes that the backup of a stream, an account or a system has stored.
-pub(super) fn stored_remarks(backup: &Path) -> Findings {
-    findings_of(&[], &read_notes(backup))
-}
-
 /// Returns the notes of a stream's backup, and what it lacks.
-pub(super) fn of_backup(backup: &Path, stream: Option<&str>, missing: &[String]) -> Findings {
-    let findings = findings_of(missing, &read_notes(backup));
+pub(super) fn of_backup(backup: &Path, stream: Option<&str>, missing: &Findings) -> Findings {
+    let mut findings = read_notes(backup);
+    findings.extend(missing.clone());
     match stream {
         Some(stream) => findings.of_stream(stream),
         None => findings,
@@ -50,22 +45,17 @@ fn of_defects(defects: &Defects) -> Findings {
     if defects.first_damage().is_some() {
         return Findings::default();
     }
-    let missing = defects
-        .kept()
-        .iter()
-        .filter(|defect| defect.severity == Severity::Missing);
-    let sentences: Vec<_> = missing.map(|defect| defect.detail.clone()).collect();
-    let mut by_topic = BTreeMap::<Topic, Vec<String>>::new();
-    for finding in findings_of(&sentences, &[]) {
+    let mut by_topic = BTreeMap::<Topic, Vec<&str>>::new();
+    for defect in defects.of_missing_parts() {
         by_topic
-            .entry(finding.topic)
+            .entry(defect.topic())
             .or_default()
-            .push(finding.text);
+            .push(&defect.detail);
     }
     let summaries = by_topic
         .into_iter()
         .map(|(topic, texts)| match texts.len() - 1 {
-            0 => Finding::new(topic, &texts[0]),
+            0 => Finding::new(topic, texts[0]),
             more => Finding::new(topic, format!("{} (and {more} more)", texts[0])),
         });
     summaries.collect()

@@ -18,7 +18,7 @@ use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::files::is_system_backup;
 use lifeboat_archive::internal::offline::{
     AccountFiles, AccountInfo, BackupFiles, OfflineError, SystemFiles, VerifyResult,
-    backups_inside, inspect, open_streams, verify_account, verify_system,
+    backups_inside, inspect, open_streams, read_notes, verify_account, verify_system,
 };
 use lifeboat_drill::internal::model::quote_path;
 use lifeboat_model::internal::finding::{Finding, Findings, topics};
@@ -54,10 +54,15 @@ pub(crate) async fn run(options: Info) -> Outcome {
         info.defects,
         quote_path(&options.backup)
     );
-    let missing = (result == VerifyResult::Incomplete).then(|| defects.clone());
+    let missing = (result == VerifyResult::Incomplete)
+        .then(|| Finding::new(topics::INCOMPLETE_BACKUP, &defects));
     let verification = Verification {
         result,
-        findings: findings::of_backup(&options.backup, info.stream.as_deref(), missing.as_slice()),
+        findings: findings::of_backup(
+            &options.backup,
+            info.stream.as_deref(),
+            &Findings::from_iter(missing),
+        ),
         text: report::info_text(&info, subjects),
         json: serde_json::from_str(&report::info_json(&mut info, subjects)?)?,
     };
@@ -147,7 +152,7 @@ async fn show_system(options: &Info) -> Outcome {
     let report = run_with_progress("reading", options.output.no_progress, verify).await?;
     let mut verification = Verification {
         result: report.result,
-        findings: findings::stored_remarks(&options.backup),
+        findings: read_notes(&options.backup),
         json: report::system_verification_json(&report),
         text: report::system_info_text(&report, &record),
     };
@@ -166,7 +171,7 @@ async fn show_account(options: &Info) -> Outcome {
         Ok((report, info))
     })
     .await?;
-    let mut findings = findings::stored_remarks(&options.backup);
+    let mut findings = read_notes(&options.backup);
     findings.extend(findings::of_account_report(&report));
     if info.record.is_none() {
         let text =

@@ -11,7 +11,8 @@ use crate::{report, ui};
 use lifeboat_archive::internal::Level;
 use lifeboat_archive::internal::files::is_system_backup;
 use lifeboat_archive::internal::offline::{
-    AccountFiles, BackupFiles, SystemFiles, VerifyResult, verify, verify_account, verify_system,
+    AccountFiles, BackupFiles, SystemFiles, VerifyResult, read_notes, verify, verify_account,
+    verify_system,
 };
 
 pub(crate) async fn run(options: Verify) -> Outcome {
@@ -23,7 +24,7 @@ pub(crate) async fn run(options: Verify) -> Outcome {
     };
     let keys = read_store_keys(&options.keys, None)?;
     let (backup, no_progress) = (options.backup, options.output.no_progress);
-    let remarks = findings::stored_remarks(&backup);
+    let remarks = read_notes(&backup);
     let mut verification = run_with_progress("verifying", no_progress, move |on_read| {
         let on_read = Some(&on_read);
         Ok(if is_system_backup(&backup) {

@@ -149,7 +149,7 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
     });
     let verified = verified.await?;
     let mut findings = exported.findings();
-    findings.add_all(topics::POINT_NOTE, &notes);
+    findings.extend(notes.clone().under(topics::POINT_NOTE));
     let missing = findings.texts(Kind::Incomplete);
     let exit = Conclusion::new(&findings, &options.allow.allowances()).print(
         &options.output,

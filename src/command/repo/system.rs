@@ -22,7 +22,6 @@ use crate::exit::Exit;
 use crate::report::{self, Events};
 use crate::ui;
 use lifeboat_archive::internal::Level;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{SystemFiles, VerifyResult, read_notes, verify_system};
 use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
 use lifeboat_model::internal::{NameFilter, SystemFilter, count};
@@ -90,8 +89,7 @@ pub(super) async fn list(options: &RepoList) -> Outcome {
 pub(super) async fn verify(options: &RepoVerify) -> Outcome {
     let repository = open_system(&options.location.repo).await?;
     let (mut damage, newest) = (repository.verify().await?, repository.choose(None).await?);
-    let lacks = findings_of(&newest.record.missing, &[]);
-    let mut exits = vec![Conclusion::new(&lacks, &Allowances::default()).report()];
+    let mut exits = vec![Conclusion::new(&newest.record.missing, &Allowances::default()).report()];
     let mut reports = BTreeMap::new();
     for (id, name, location) in repository.accounts(&newest) {
         let verifying = async {
@@ -156,7 +154,7 @@ pub(super) async fn export(options: &RepoExport) -> Outcome {
     let verified = run_with_progress("verifying", options.output.no_progress, verify).await?;
     let point = report::system_point_json(&export.point);
     let mut findings = export.missing.clone();
-    findings.add_all(topics::POINT_NOTE, &notes);
+    findings.extend(notes.clone().under(topics::POINT_NOTE));
     let missing = findings.texts(Kind::Incomplete);
     let exit = Conclusion::new(&findings, &options.allow.allowances()).print(
         &options.output,

@@ -7,6 +7,7 @@ use lifeboat_repository::internal::{
 };
 
 use lifeboat_engine::internal::backup::for_each_account;
+use lifeboat_model::internal::finding::Findings;
 
 #[derive(Default)]
 pub(super) struct Totals {
@@ -14,7 +15,7 @@ pub(super) struct Totals {
     pub(super) added_messages: u64,
     pub(super) added_bytes: u64,
     /// What the points lack from which a prune has removed streams.
-    pub(super) missing: Vec<String>,
+    pub(super) missing: Findings,
 }
 
 /// The points that were read, by the id of their account.
@@ -59,10 +60,7 @@ impl AccountPoints {
             };
             totals.messages += point.messages;
             if point.has_dropped_streams() {
-                let lacks = point.missing.iter();
-                totals
-                    .missing
-                    .extend(lacks.map(|lack| format!("account {id}: {lack}")));
+                totals.missing.extend(point.missing.clone().in_account(id));
             }
             if is_new {
                 totals.added_messages += point.added_messages;

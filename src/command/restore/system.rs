@@ -183,12 +183,9 @@ impl<'a> SystemRepair<'a> {
 /// Returns what the backup said about itself when it was taken.
 fn findings_of_backup(record: &SystemRecord, source: &Source) -> Findings {
     let mut findings = source.findings();
-    findings.add_all(topics::BACKUP_REMARK, &record.notes);
-    let lacks = record.missing.iter();
-    findings.add_all(
-        topics::INCOMPLETE_BACKUP,
-        lacks.map(|lack| format!("when the backup was taken: {lack}")),
-    );
+    findings.extend(record.notes.clone());
+    let lacks = record.missing.clone().under(topics::INCOMPLETE_BACKUP);
+    findings.extend(lacks.prefixed("when the backup was taken"));
     findings
 }
 

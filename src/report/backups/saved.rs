@@ -46,7 +46,7 @@ pub(crate) fn account_backup_json(summary: &AccountSummary) -> Value {
         "missing": summary.record.missing(),
         "kept": summary.kept,
         "streams": streams,
-        "record": summary.record,
+        "record": summary.record.to_output(),
     })
 }
 

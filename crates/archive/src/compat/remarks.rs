@@ -1,119 +1,115 @@
-//! Reads the remarks that backups store as sentences. No other module of a crate that reads backups searches them.
+//! Turns the sentences that earlier formats have in place of findings into findings. No other module of a crate that reads
+//! backups searches them.
 //!
-//! A manifest or a record has no kinds for its remarks, and every release has to read those of the earlier ones. So the phrases
-//! here belong to the stored formats, like keys: writers take them from here, and can reword the rest of a sentence.
+//! The phrases are those of manifests and repositories up to version 5, and of account and system records of version 1. They
+//! never change with the wording of later releases.
 
-use std::fmt;
+use serde_json::{Value, json};
 
-use lifeboat_model::internal::finding::{Findings, Topic, topics};
+use lifeboat_model::internal::finding::stored::Entry;
+use lifeboat_model::internal::finding::{Detail, Finding, topics};
 
-/// Begins a note of a manifest about the messages that a consumer receives again.
-pub const REDELIVERY: &str = "after a restore, consumer";
-/// Begins an entry of `unexplained` about an account that counts more streams than it lists.
-pub const COUNTS_DIFFER: &str = "the account counts";
-/// Begins an entry of `unexplained` about an account whose streams could not be listed.
-pub const NOT_LISTED: &str = "the cluster has no meta leader, so it is unknown";
+const REDELIVERY: &str = "after a restore, consumer";
+const LISTING: [&str; 3] = [
+    "the account counts",
+    "the cluster has no meta leader, so it is unknown",
+    "the server may be cut off from its cluster",
+];
+const JOBS_IN_TRANSIT: &str = "a job that workers kept passing on can be missing";
+const UNLISTED_JWTS: &str = "no resolver lists its accounts";
 
-/// Begins an entry of `unexplained` about a list of streams from a server that may be cut off from its cluster.
-pub const MAY_BE_CUT_OFF: &str = "the server may be cut off from its cluster";
-/// Part of an entry about queues that were too busy to follow.
-pub const JOBS_IN_TRANSIT: &str = "a job that workers kept passing on can be missing";
-/// Begins an entry in the record of a system whose resolver lists no accounts.
-pub const UNLISTED_JWTS: &str = "no resolver lists its accounts";
-
-/// Returns the findings for what a backup says that it lacks, and for its notes.
-pub fn findings_of(missing: &[String], notes: &[String]) -> Findings {
-    let mut findings = Findings::default();
-    findings.add_all(topics::BACKUP_REMARK, notes);
-    for entry in missing {
-        findings.add(topic_of_missing(entry), entry);
-    }
-    findings
+/// Converts the lists `missing`, `unexplained` and `notes` of a manifest, a record or a point.
+pub fn upgrade_lists(document: &mut Value) {
+    upgrade_list(document, "missing", classify_lack);
+    upgrade_list(document, "unexplained", classify_lack);
+    upgrade_list(document, "notes", classify_note);
 }
 
-fn topic_of_missing(entry: &str) -> Topic {
-    if entry.contains(JOBS_IN_TRANSIT) {
+/// Converts the lists of a system's record, whose sentences name accounts.
+pub fn upgrade_system_record(record: &mut Value) {
+    let accounts = record["accounts"].as_object().into_iter().flatten();
+    let names = accounts.filter_map(|(_, entry)| entry["name"].as_str());
+    let names = Vec::from_iter(names.map(str::to_owned));
+
+    upgrade_list(record, "missing", |text| {
+        classify_lack_of_system(text, &names)
+    });
+    upgrade_lists(record);
+}
+
+fn upgrade_list(document: &mut Value, key: &str, classify: impl Fn(&str) -> Finding) {
+    let entries = document.get_mut(key).and_then(Value::as_array_mut);
+    for entry in entries.into_iter().flatten() {
+        if let Some(text) = entry.as_str() {
+            *entry = json!(Entry::from(&classify(text)));
+        }
+    }
+}
+
+fn classify_note(text: &str) -> Finding {
+    let mut note = Finding::new(topics::BACKUP_REMARK, text);
+    note.detail = text.starts_with(REDELIVERY).then_some(Detail::Redelivery);
+    note
+}
+
+fn classify_lack(text: &str) -> Finding {
+    let topic = if text.contains(JOBS_IN_TRANSIT) {
         topics::JOBS_IN_TRANSIT
-    } else if entry.starts_with(UNLISTED_JWTS) {
+    } else if text.starts_with(UNLISTED_JWTS) {
         topics::UNLISTED_JWTS
     } else {
         topics::INCOMPLETE_BACKUP
+    };
+    let is_about_listing = LISTING.iter().any(|phrase| text.starts_with(phrase));
+    let mut lack = Finding::new(topic, text);
+    lack.detail = is_about_listing.then_some(Detail::Listing);
+    lack
+}
+
+/// A sentence concerns the first account that it names. Of `shop` and `shop eu`, the longer name counts. A sentence that
+/// begins with its account is about the streams of that account.
+fn classify_lack_of_system(text: &str, accounts: &[String]) -> Finding {
+    let position = |name: &str| text.find(&format!("account {name} "));
+    let named = accounts.iter().filter(|name| position(name).is_some());
+    let first = named.min_by_key(|name| (position(name), std::cmp::Reverse(name.len())));
+
+    let lack = classify_lack(text);
+    match first {
+        Some(name) if position(name) == Some(0) => {
+            lack.of_account(name).with(Detail::AccountStreams)
+        }
+        Some(name) => lack.of_account(name),
+        None => lack,
     }
 }
 
-/// Whether a note of a manifest follows from the saved consumers, so that a new manifest or a plan derives it again.
-pub fn is_about_redelivery(note: &str) -> bool {
-    note.starts_with(REDELIVERY)
-}
-
-/// Whether an entry of `unexplained` is about the list of streams, which a resumed backup requests again.
-pub fn is_about_listing(entry: &str) -> bool {
-    [COUNTS_DIFFER, NOT_LISTED, MAY_BE_CUT_OFF]
-        .iter()
-        .any(|phrase| entry.starts_with(phrase))
-}
-
-/// How an entry of `missing` in the record of a system names its account. A space has to follow. An entry that begins with it
-/// is about the streams of that account.
-#[derive(Debug, Clone, Copy)]
-pub struct AccountMention<'a>(pub &'a str);
-
-impl fmt::Display for AccountMention<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "account {}", self.0)
-    }
-}
-
-impl AccountMention<'_> {
-    /// Whether an entry names this account, and none of the `accounts` whose name has a further word.
-    pub fn is_in<'a>(self, entry: &str, mut accounts: impl Iterator<Item = &'a str>) -> bool {
-        let is_named = |name: &str| entry.contains(&AccountMention(name).phrase());
-        let longer = format!("{} ", self.0);
-        is_named(self.0) && !accounts.any(|name| name.starts_with(&longer) && is_named(name))
-    }
-
-    pub fn begins(self, entry: &str) -> bool {
-        entry.starts_with(&self.phrase())
-    }
-
-    /// Returns an entry in which the account has another name.
-    pub fn renamed_in(self, entry: &str, name: &str) -> String {
-        entry.replace(&self.phrase(), &AccountMention(name).phrase())
-    }
-
-    fn phrase(self) -> String {
-        format!("{self} ")
-    }
-}
-
+/// These sentences are in the files of releases, so they must never be adapted to a new wording.
 #[cfg(test)]
 mod tests {
+    use rstest::rstest;
+
     use super::*;
 
-    /// These sentences are in the files of releases, so they must never be adapted to a new wording.
-    #[test]
-    fn the_sentences_of_releases_are_recognized() {
-        assert!(is_about_redelivery(
-            "after a restore, consumer billing receives up to 3 messages again"
-        ));
-        assert!(is_about_listing(
-            "the account counts 5 streams, but lists only 4"
-        ));
-        assert!(is_about_listing(
-            "the cluster has no meta leader, so it is unknown whether the account has further streams"
-        ));
-        assert!(!is_about_listing(
-            "messages moved from A to B between their backups"
-        ));
+    #[rstest]
+    #[case("notes", "after a restore, consumer billing receives up to 3 messages again", json!({ "topic": "backup-remark", "detail": "redelivery" }))]
+    #[case("unexplained", "the account counts 5 streams, but lists only 4", json!({ "topic": "incomplete-backup", "detail": "listing" }))]
+    #[case("unexplained", "the cluster has no meta leader, so it is unknown whether the account has further streams", json!({ "topic": "incomplete-backup", "detail": "listing" }))]
+    #[case("unexplained", "messages moved from A to B between their backups", json!({ "topic": "incomplete-backup" }))]
+    #[case("missing", "the jobs of A were finished faster than they could be read, so a job that workers kept passing on can be missing; pause", json!({ "topic": "jobs-in-transit" }))]
+    #[case("missing", "no resolver lists its accounts, so only the JWTs of loaded accounts were saved", json!({ "topic": "unlisted-jwts" }))]
+    #[case("missing", "the JWT of account shop was not saved", json!({ "topic": "incomplete-backup", "account": "shop" }))]
+    #[case("missing", "account shop eu was not saved: account shop has its directory", json!({ "topic": "incomplete-backup", "account": "shop eu", "detail": "account-streams" }))]
+    fn the_sentences_of_releases_are_classified(
+        #[case] key: &str,
+        #[case] text: &str,
+        #[case] mut expected: Value,
+    ) {
+        let accounts = json!({ "A": { "name": "shop" }, "B": { "name": "shop eu" } });
+        let mut record = json!({ "accounts": accounts, key: [text] });
 
-        let (shop, entry) = (
-            AccountMention("shop"),
-            "the JWT of account shop was not saved",
-        );
-        assert!(shop.is_in(entry, ["shop"].into_iter()) && !shop.begins(entry));
-        assert_eq!(
-            shop.renamed_in(entry, "store"),
-            "the JWT of account store was not saved"
-        );
+        upgrade_system_record(&mut record);
+
+        expected["text"] = json!(text);
+        assert_eq!(record[key], json!([expected]));
     }
 }

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::account_part::AccountPart;
 use super::disk::durability::write_together;
@@ -19,9 +20,10 @@ use super::nested::Nested;
 use super::packed::{check_unpacked, is_store};
 use crate::files::{self, LOST_AND_FOUND};
 use crate::{ACCOUNT_FILE, BackupLayout, compat, is_valid_name};
+use lifeboat_model::internal::finding::{Finding, Findings, stored, topics};
 
-/// The version of the account record that we write.
-const VERSION: u32 = 1;
+/// The version of the account record that we write. Version 2 has findings in place of sentences.
+const VERSION: u32 = 2;
 /// The most backups that an error names.
 const MAX_NAMED_BACKUPS: usize = 7;
 /// The most files of a wrong directory that are searched for a packed backup.
@@ -44,9 +46,9 @@ pub struct AccountRecord {
     pub exclude: Vec<String>,
     /// The outcome for every stream that existed at some time during the backup, by name.
     pub streams: BTreeMap<String, StreamRecord>,
-    /// Descriptions of differences between the server's counts and the listed streams.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unexplained: Vec<String>,
+    /// What is missing between streams, and the differences between the server's counts and the listed streams.
+    #[serde(default, with = "stored", skip_serializing_if = "Findings::is_empty")]
+    pub unexplained: Findings,
     /// Time at which the backup began, RFC 3339.
     pub began_at: String,
     /// Time at which the last stream was saved, RFC 3339. Streams are saved one after the other, so the backup
@@ -79,9 +81,9 @@ pub enum StreamRecord {
         consumers: u64,
         /// Time at which the backup of the stream was complete, RFC 3339.
         taken_at: String,
-        /// Descriptions of what is missing from the backup.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        missing: Vec<String>,
+        /// What is missing from the backup.
+        #[serde(default, with = "stored", skip_serializing_if = "Findings::is_empty")]
+        missing: Findings,
     },
     /// The stream was not selected.
     Excluded,
@@ -97,8 +99,14 @@ pub enum StreamRecord {
 }
 
 impl StreamRecord {
+    /// Returns the finding about a stream that has [failed](Self::Failed).
+    pub fn describe_failure(stream: &str, reason: &str) -> Finding {
+        let text = format!("stream {stream} was not saved: {reason}");
+        Finding::new(topics::INCOMPLETE_BACKUP, text).of_stream(stream)
+    }
+
     /// Returns the record of a stream that was saved.
-    pub fn saved(manifest: &Manifest, missing: Vec<String>) -> Self {
+    pub fn saved(manifest: &Manifest, missing: Findings) -> Self {
         Self::Saved {
             archive_sha256: manifest.archive_sha256.clone(),
             consumers: (manifest.consumers.len() + manifest.missing_consumers.len()) as u64,
@@ -123,26 +131,42 @@ impl AccountRecord {
     }
 
     /// Describes everything that is missing from the backup: whole streams and parts of them.
-    pub fn missing(&self) -> Vec<String> {
+    pub fn missing(&self) -> Findings {
         let mut all = self.missing_streams();
         for (name, record) in &self.streams {
             if let StreamRecord::Saved { missing, .. } = record {
-                all.extend(missing.iter().map(|part| format!("stream {name}: {part}")));
+                all.extend(missing.clone().about_stream(name));
             }
         }
         all
     }
 
     /// Describes the streams that could not be saved, and unexplained differences of the counts.
-    pub fn missing_streams(&self) -> Vec<String> {
-        let mut missing = Vec::new();
+    pub fn missing_streams(&self) -> Findings {
+        let mut missing = Findings::default();
         for (name, record) in &self.streams {
             if let StreamRecord::Failed { reason } = record {
-                missing.push(format!("stream {name} was not saved: {reason}"));
+                missing.push(StreamRecord::describe_failure(name, reason));
             }
         }
         missing.extend(self.unexplained.iter().cloned());
         missing
+    }
+
+    /// Returns the record as commands print it, with sentences in place of findings.
+    pub fn to_output(&self) -> Value {
+        let mut output = json!(self);
+        if !self.unexplained.is_empty() {
+            output["unexplained"] = json!(self.unexplained);
+        }
+        for (name, record) in &self.streams {
+            if let StreamRecord::Saved { missing, .. } = record
+                && !missing.is_empty()
+            {
+                output["streams"][name]["missing"] = json!(missing);
+            }
+        }
+        output
     }
 
     /// Returns the names of the saved streams.
@@ -165,7 +189,11 @@ impl AccountRecord {
             }
             None => directory.to_owned(),
         };
-        replace_json(&target.join(ACCOUNT_FILE), self)?;
+        let record = Self {
+            version: VERSION,
+            ..self.clone()
+        };
+        replace_json(&target.join(ACCOUNT_FILE), &record)?;
         for (path, _) in find_records(directory)? {
             if path.parent() != Some(&*target) {
                 fs::remove_file(&path).map_err(OfflineError::io("removing", &path))?;

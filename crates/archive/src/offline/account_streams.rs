@@ -180,7 +180,8 @@ impl AccountStreams {
         selected.streams.retain(|name, _| names.matches(name));
         // What is missing from a stream is part of its own report.
         for missing in selected.missing_streams() {
-            self.add_defect(DefectKind::FewerStreams, "the account", missing);
+            self.defects
+                .push(DefectKind::FewerStreams.of_lack("the account", &missing));
         }
     }
 

@@ -13,8 +13,9 @@ use super::manifest::Manifest;
 use super::unsealed::Shortfall;
 use crate::{
     ArchiveError, ArchiveFormat, Consumer, Defect, DefectKind, Defects, Level, METADATA_FILE,
-    ReadCallback, Scan, Severity, StreamState,
+    ReadCallback, Scan, StreamState,
 };
+use lifeboat_model::internal::finding::Findings;
 
 /// The result of reading a backup to its end.
 pub struct Assessment {
@@ -32,10 +33,8 @@ pub struct Assessment {
 
 impl Assessment {
     /// Describes everything that the stream had and that is missing from the backup.
-    pub fn missing(&self) -> Vec<String> {
-        let defects = self.defects.kept().iter();
-        let missing = defects.filter(|defect| defect.severity == Severity::Missing);
-        missing.map(ToString::to_string).collect()
+    pub fn missing(&self) -> Findings {
+        self.defects.missing()
     }
 
     /// Returns the scan of the archive, with the consumers that a restore creates.
@@ -236,9 +235,9 @@ fn compare_metadata(backup: &BackupFiles, scan: &Scan) -> Vec<Defect> {
             None => "the backup",
         };
         let missing = manifest.missing.iter();
-        defects.extend(missing.map(|part| DefectKind::FewerMessages.at(place, part)));
+        defects.extend(missing.map(|part| DefectKind::FewerMessages.of_lack(place, part)));
         let missing = backup.missing_consumers().into_iter();
-        defects.extend(missing.map(|part| DefectKind::FewerConsumers.at("the backup", part)));
+        defects.extend(missing.map(|part| DefectKind::FewerConsumers.of_lack("the backup", &part)));
     }
     defects
 }

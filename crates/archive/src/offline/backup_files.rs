@@ -21,6 +21,7 @@ use crate::{
     Archive, ArchiveFormat, BackupLayout, CONSUMERS_FILE, Defect, DefectKind, MANIFEST_FILE,
     METADATA_FILE, Scan, StoreKeys, StreamState, is_valid_name,
 };
+use lifeboat_model::internal::finding::Findings;
 
 /// The files of a backup. The archive is not read yet.
 #[derive(Debug, Clone, Default)]
@@ -130,15 +131,15 @@ impl BackupFiles {
     }
 
     /// Describes the durable consumers that the stream had and that are missing from the backup.
-    pub fn missing_consumers(&self) -> Vec<String> {
+    pub fn missing_consumers(&self) -> Findings {
         let Some(manifest) = &self.manifest else {
-            return Vec::new();
+            return Findings::default();
         };
         describe_missing(&manifest.missing_consumers, &self.saved_consumers)
     }
 
     /// Describes what is missing from the backup according to its manifest.
-    pub fn missing(&self) -> Vec<String> {
+    pub fn missing(&self) -> Findings {
         let recorded = self.manifest.iter().flat_map(|manifest| &manifest.missing);
         recorded.cloned().chain(self.missing_consumers()).collect()
     }

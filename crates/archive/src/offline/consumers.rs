@@ -9,6 +9,7 @@ use super::disk::staging::Staging;
 use super::document::{DocumentError, read_document};
 use crate::{CONSUMERS_FILE, Consumer, ConsumerState, Defect, DefectKind, Scan, compat};
 use lifeboat_model::internal::config::{ConsumerConfig, StreamConfig};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::{SequencePair, count, is_short_lived};
 
 /// The newest version of the file. Version 1 is a list. Version 2 is an object, and added [`SaveReason::Advanced`].
@@ -169,11 +170,14 @@ pub(super) fn resolve_consumers(
 }
 
 /// Describes the missing consumers that were not saved beside the archive either.
-pub(super) fn describe_missing(missing: &[String], saved: &[SavedConsumer]) -> Vec<String> {
+pub(super) fn describe_missing(missing: &[String], saved: &[SavedConsumer]) -> Findings {
     let is_saved = |name: &String| saved.iter().any(|consumer| consumer.name == *name);
     let lost = missing.iter().filter(|name| !is_saved(name));
-    lost.map(|name| format!("consumer {name} had no leader and could not be saved"))
-        .collect()
+    lost.map(|name| {
+        let text = format!("consumer {name} had no leader and could not be saved");
+        Finding::new(topics::INCOMPLETE_BACKUP, text).of_consumer(name)
+    })
+    .collect()
 }
 
 #[cfg(test)]

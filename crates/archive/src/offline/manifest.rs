@@ -11,10 +11,12 @@ use super::disk::staging::{Staging, replace_json};
 use super::document::{DocumentError, read_document};
 use super::error::{OfflineError, Result};
 use crate::{ArchiveFormat, BackupLayout, Consumer, MANIFEST_FILE, Scan, compat};
+use lifeboat_model::internal::finding::{Findings, stored};
 use lifeboat_model::internal::{ConsumerPosition, Origin, Sequences, is_zero};
 
 /// The manifest version that we write. Version 2 added the notes, 3 the account, 4 `drill`, and 5 the creation times of consumers.
-const VERSION: u32 = 5;
+/// Version 6 has findings in place of sentences.
+const VERSION: u32 = 6;
 
 /// What a salvage has lost, so that a later one with more sources can continue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,9 +80,9 @@ pub struct Manifest {
     /// The archive that this one was converted from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub converted_from: Option<SourceArchive>,
-    /// Descriptions of the messages that could not be saved, or that the original of a converted backup lacked.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub missing: Vec<String>,
+    /// The messages that could not be saved, or that the original of a converted backup lacked.
+    #[serde(default, with = "stored", skip_serializing_if = "Findings::is_empty")]
+    pub missing: Findings,
     /// Version of the server that the backup was taken from. A converted backup keeps that of its original.
     pub server: Option<semver::Version>,
     /// Time at which the backup was complete, RFC 3339.
@@ -88,8 +90,12 @@ pub struct Manifest {
     /// Version of Lifeboat, with the commit of the program if it is known: `0.1.1+2bcdf49`.
     pub lifeboat: String,
     /// What its users should know, although nothing is missing. Absent in version 1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub notes: Option<Vec<String>>,
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        with = "stored::optional"
+    )]
+    pub notes: Option<Findings>,
     /// Set if a salvage has written the backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salvage: Option<SalvageRecord>,
@@ -192,6 +198,9 @@ impl Manifest {
                 break;
             }
         }
+        if let Some(missing) = output.get_mut("missing") {
+            *missing = json!(self.missing);
+        }
         output
     }
 
@@ -256,6 +265,7 @@ fn update_manifest(directory: &Path, update: impl FnOnce(&mut Manifest)) -> Resu
     let path = BackupLayout::at(directory).manifest();
     let mut manifest = Manifest::read(&path).map_err(|error| error.into_error(&path))?;
     update(&mut manifest);
+    manifest.version = VERSION;
     replace_json(&path, &manifest).map(drop)
 }
 
@@ -289,7 +299,7 @@ mod tests {
 
     fn manifest_of_drill() -> Manifest {
         let mut manifest = Manifest {
-            notes: Some(Vec::new()),
+            notes: Some(Findings::default()),
             start_sequence: Some(7),
             ..Manifest::default()
         };

@@ -7,6 +7,7 @@ use super::backup_files::BackupFiles;
 use super::error::Result;
 use crate::{ArchiveError, ArchiveFormat, Level, Message, ReadCallback, VisitStop};
 use lifeboat_model::internal::SubjectPattern;
+use lifeboat_model::internal::finding::Findings;
 
 /// Selects messages. The default selects all.
 #[derive(Debug, Clone)]
@@ -48,7 +49,7 @@ pub struct ReadSummary {
     /// Number of selected messages.
     pub messages: u64,
     /// Descriptions of what is missing from the backup.
-    pub missing: Vec<String>,
+    pub missing: Findings,
 }
 
 /// Reads the messages of a backup in order, and passes those that match the filter to `on_message`.
@@ -99,6 +100,6 @@ pub fn read_messages(
     checked.transpose()?;
     Ok(ReadSummary {
         messages: selected,
-        missing: assessment.map_or_else(Vec::new, |assessment| assessment.missing()),
+        missing: assessment.map_or_else(Findings::default, |assessment| assessment.missing()),
     })
 }

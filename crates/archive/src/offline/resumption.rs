@@ -24,6 +24,7 @@ use serde_json::{Map, Value};
 use super::consumers::{SavedConsumer, resolve_consumers};
 use crate::{Archive, Consumer, Pending, Result, Scan};
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Detail, Finding, Findings, topics};
 use lifeboat_model::internal::{Sequences, SubjectPattern, SubjectTree, count, filter_subjects};
 
 /// The consumers of a backup, with the states that repeat the fewest deliveries and skip none.
@@ -47,7 +48,7 @@ pub struct ResumedConsumer {
     dead_letters: Sequences,
 }
 
-/// Returns a sentence for each consumer that receives messages again after a restore, with their number. `config`
+/// Returns a note for each consumer that receives messages again after a restore, with their number. `config`
 /// is the configuration of the stream.
 ///
 /// # Errors
@@ -57,15 +58,12 @@ pub fn describe_repeated_deliveries(
     scan: &Scan,
     config: &Map<String, Value>,
     saved: &[SavedConsumer],
-) -> Result<Vec<String>> {
+) -> Result<Findings> {
     let (consumers, _) = resolve_consumers(scan, saved);
     Ok(Resumption::read(archive, scan, config, consumers, saved)?.notes())
 }
 
 impl Resumption {
-    /// The beginning of each sentence of [`Self::notes`].
-    pub(crate) const NOTE_PREFIX: &str = crate::compat::remarks::REDELIVERY;
-
     /// Completes the states of `consumers`, which are those of the backup's assessment.
     ///
     /// # Errors
@@ -107,7 +105,7 @@ impl Resumption {
     }
 
     /// Returns a sentence for each consumer that receives messages again.
-    pub fn notes(&self) -> Vec<String> {
+    pub fn notes(&self) -> Findings {
         let consumers = self.consumers.iter();
         consumers.filter_map(ResumedConsumer::note).collect()
     }
@@ -263,7 +261,7 @@ impl ResumedConsumer {
         awaited
     }
 
-    fn note(&self) -> Option<String> {
+    fn note(&self) -> Option<Finding> {
         let consumer = &self.consumer;
         // Streams ignore the messages of a source that they already have.
         if consumer.is_short_lived() || consumer.is_sourcing() {
@@ -276,12 +274,14 @@ impl ResumedConsumer {
             None => "that it had acknowledged",
         };
         (repeated > 0).then(|| {
-            format!(
-                "{} {} receives up to {} again {finished}",
-                Resumption::NOTE_PREFIX,
+            let text = format!(
+                "after a restore, consumer {} receives up to {} again {finished}",
                 consumer.name,
                 count(repeated, "message")
-            )
+            );
+            Finding::new(topics::BACKUP_REMARK, text)
+                .of_consumer(&consumer.name)
+                .with(Detail::Redelivery)
         })
     }
 

@@ -19,6 +19,7 @@ use crate::block_archive::SOURCE_INDEX_KEY;
 use crate::{Message, Scan};
 use lifeboat_model::internal::config::{StreamConfig, sources_mut};
 use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Detail, Finding, Findings, topics};
 
 /// What a restore changes so that a stream continues to copy its sources where the original was.
 #[derive(Debug, Clone, Default)]
@@ -29,9 +30,7 @@ pub struct SourceResumption {
     starts: BTreeMap<String, u64>,
     /// When the stream stored its last message, RFC 3339.
     last_time: Option<String>,
-    notes: Vec<String>,
-    doubts: Vec<String>,
-    repeats: Vec<String>,
+    notes: Findings,
 }
 
 /// The newest message of a source in an archive.
@@ -118,19 +117,15 @@ impl SourceResumption {
         Ok(resumption)
     }
 
-    /// Returns the consequences, in sentences.
-    pub fn notes(&self) -> &[String] {
+    /// Returns the consequences.
+    pub fn notes(&self) -> &Findings {
         &self.notes
     }
 
-    /// Returns those [notes](Self::notes) that say that a source can skip messages.
-    pub fn doubts(&self) -> &[String] {
-        &self.doubts
-    }
-
-    /// Returns those [notes](Self::notes) that say that a source can copy messages again.
-    pub fn repeats(&self) -> &[String] {
-        &self.repeats
+    /// Returns those [notes](Self::notes) that have a detail.
+    pub fn notes_with(&self, detail: Detail) -> Findings {
+        let notes = self.notes.iter().filter(|note| note.is(detail));
+        notes.cloned().collect()
     }
 
     /// Whether the archive has to be written with [`Self::add_index`].
@@ -180,7 +175,7 @@ impl SourceResumption {
             // A source that begins with the first message has to keep the earlier ones too.
             if self.starts.get(&SourcePositions::key(source)) > Some(&1) {
                 source["opt_start_time"] = Value::from(time);
-                self.notes.push(format!(
+                self.notes.add(topics::RESUMPTION, format!(
                     "source {} gets opt_start_time {time}, so that the messages that the stream has removed are not \
                      copied again after a restart",
                     name(source)
@@ -206,7 +201,7 @@ impl SourceResumption {
         } else {
             let next = position.saturating_add(1);
             source["opt_start_seq"] = Value::from(next);
-            self.notes.push(format!(
+            self.notes.add(topics::RESUMPTION, format!(
                 "source {} gets opt_start_seq {next}, because the stream has already copied and removed the \
                  earlier messages",
                 name(source)
@@ -249,17 +244,18 @@ impl SourceResumption {
             }
             None => String::from("the server may repeat or skip some of its messages"),
         };
-        self.doubts.push(format!(
+        let text = format!(
             "the backup does not have the position of source {}: {consequence}; to choose the position, set its \
              opt_start_seq with --set sources=…",
             name(source)
-        ));
-        self.notes.extend(self.doubts.last().cloned());
+        );
+        self.notes
+            .push(Finding::new(topics::RESUMPTION, text).with(Detail::SourceDoubt));
     }
 
     fn add_repeat(&mut self, text: String) {
-        self.notes.push(text.clone());
-        self.repeats.push(text);
+        self.notes
+            .push(Finding::new(topics::RESUMPTION, text).with(Detail::SourceRepeat));
     }
 
     fn announce(&mut self, source: &Value, repeated: u64) {

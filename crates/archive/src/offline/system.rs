@@ -1,19 +1,23 @@
 //! The record of a system's backup (`lifeboat-system.json`): its accounts, their JWTs, and the streams that they import.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::disk::digest::sha256;
 use super::disk::staging::replace_json;
 use super::document::read_document;
 use super::error::{OfflineError, Result};
-use crate::compat::remarks::AccountMention;
+use crate::compat;
 use crate::layout::SYSTEM_FILE;
 use lifeboat_model::internal::Origin;
+use lifeboat_model::internal::finding::{Detail, Finding, Findings, stored, topics};
 
-const VERSION: u32 = 1;
+/// Version 2 has findings in place of sentences.
+const VERSION: u32 = 2;
 /// The most characters of an account's name in that of its directory.
 const MAX_NAME: usize = 64;
 
@@ -32,10 +36,12 @@ pub struct SystemRecord {
     pub lifeboat: String,
     /// The selected accounts, by id: the public key with an operator, and the name without one.
     pub accounts: BTreeMap<String, AccountEntry>,
-    /// What the backup lacks beyond that which its accounts record, in sentences.
-    pub missing: Vec<String>,
-    /// Additional information, in sentences.
-    pub notes: Vec<String>,
+    /// What the backup lacks beyond that which its accounts record.
+    #[serde(with = "stored")]
+    pub missing: Findings,
+    /// Additional information.
+    #[serde(with = "stored")]
+    pub notes: Findings,
 }
 
 /// An account in the backup of a system.
@@ -103,23 +109,26 @@ fn is_portable(letter: char) -> bool {
 }
 
 impl SystemRecord {
-    /// Whether a sentence names an account, and not one whose name extends that by a further word.
-    pub fn mentions(&self, text: &str, account: &str) -> bool {
-        let names = self.accounts.values().map(|entry| entry.name.as_str());
-        AccountMention(account).is_in(text, names)
+    /// Returns the finding about streams of an account that the backup lacks. `predicate` follows the account's name.
+    pub fn describe_lacking_streams(account: &str, predicate: impl fmt::Display) -> Finding {
+        let lack = Finding::new(
+            topics::INCOMPLETE_BACKUP,
+            format!("account {account} {predicate}"),
+        );
+        lack.of_account(account).with(Detail::AccountStreams)
     }
 
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.
     pub fn ignore_lacks_of(&mut self, is_left_out: impl Fn(&str, &AccountEntry) -> bool) {
-        let is_ignored = |text: &str| {
-            self.accounts.iter().any(|(id, one)| {
-                AccountMention(&one.name).begins(text)
-                    && self.mentions(text, &one.name)
-                    && is_left_out(id, one)
-            })
-        };
-        let kept = self.missing.iter().filter(|text| !is_ignored(text));
-        self.missing = kept.cloned().collect();
+        let left_out = self
+            .accounts
+            .iter()
+            .filter(|(id, entry)| is_left_out(id, entry));
+        for (_, entry) in left_out {
+            self.missing.retain(|lack| {
+                !(lack.is(Detail::AccountStreams) && lack.concerns_account(&entry.name))
+            });
+        }
     }
 
     /// Gives an account a directory that no other has, also on a file system that ignores case. Returns its name.
@@ -146,8 +155,14 @@ impl SystemRecord {
         directories.all(|name| !name.is_empty() && name.chars().all(is_portable))
     }
 
-    fn digest(&self) -> String {
-        sha256(&serde_json::to_vec(self).unwrap_or_default())
+    /// Returns the digest that a file of this version has.
+    fn digest(&self, version: u32) -> String {
+        let mut content = json!(self);
+        if version == 1 {
+            content["missing"] = json!(self.missing);
+            content["notes"] = json!(self.notes);
+        }
+        sha256(content.to_string().as_bytes())
     }
 
     /// Writes the record into the directory of a backup.
@@ -155,16 +170,17 @@ impl SystemRecord {
         let file = RecordFile {
             version: VERSION,
             record: self.clone(),
-            sha256: self.digest(),
+            sha256: self.digest(VERSION),
         };
         replace_json(&directory.join(SYSTEM_FILE), &file).map(drop)
     }
 
     pub(super) fn read(directory: &Path) -> Result<Self> {
         let path = directory.join(SYSTEM_FILE);
-        let read = read_document::<RecordFile>(&path, VERSION, |_| {}).map(|(file, _)| file);
+        let read = read_document::<RecordFile>(&path, VERSION, compat::upgrade_system_record)
+            .map(|(file, _)| file);
         let damage = match read {
-            Ok(file) if file.sha256 != file.record.digest() => {
+            Ok(file) if file.sha256 != file.record.digest(file.version) => {
                 String::from("it differs from its SHA-256")
             }
             Ok(file) if !file.record.has_valid_directories() => {
@@ -198,16 +214,23 @@ mod tests {
     }
 
     #[test]
-    fn ignores_no_lack_of_an_account_with_a_longer_name() {
+    fn ignores_only_the_streams_of_the_accounts_that_are_left_out() {
         let mut record = SystemRecord::default();
         for name in ["shop", "shop eu"] {
             let entry = record.accounts.entry(name.to_owned()).or_default();
             entry.name = name.to_owned();
-            record.missing.push(format!("account {name} was not saved"));
+            record.missing.push(SystemRecord::describe_lacking_streams(
+                name,
+                "was not saved",
+            ));
         }
-        let other = "account billing was not saved: account shop has its directory";
-        record.missing.push(other.to_owned());
+        record
+            .missing
+            .push(Finding::new(topics::INCOMPLETE_BACKUP, "its JWT").of_account("shop"));
         record.ignore_lacks_of(|id, _| id == "shop");
-        assert_eq!(record.missing, ["account shop eu was not saved", other]);
+        assert_eq!(
+            record.missing.sentences(),
+            ["account shop eu was not saved", "its JWT"]
+        );
     }
 }

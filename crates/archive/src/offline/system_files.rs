@@ -93,7 +93,7 @@ impl SystemFiles {
     ) -> Result<(BTreeMap<String, AccountFiles>, Defects)> {
         let (mut accounts, mut defects) = (BTreeMap::new(), Defects::default());
         for missing in &self.record.missing {
-            defects.push(DefectKind::FewerStreams.at("the system", missing));
+            defects.push(DefectKind::FewerStreams.of_lack("the system", missing));
         }
         for (id, entry) in self
             .record

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::account::{AccountFiles, AccountRecord};
 use super::account_streams::open_streams;
@@ -69,7 +69,19 @@ pub struct AccountInfo {
     /// Descriptions of all damage.
     pub damage: Vec<String>,
     /// The account record. Absent if another tool made the backup.
+    #[serde(serialize_with = "serialize_record")]
     pub record: Option<AccountRecord>,
+}
+
+#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
+fn serialize_record<S: Serializer>(
+    record: &Option<AccountRecord>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    record
+        .as_ref()
+        .map(AccountRecord::to_output)
+        .serialize(serializer)
 }
 
 /// A summary of a stream in the backup of an account.

@@ -45,7 +45,7 @@ impl DrillContext<'_> {
     ) -> Outcome {
         let manifest = &summary.manifest;
         for lack in &summary.missing {
-            self.note(lack.clone());
+            self.note(lack.to_string());
         }
         self.note(format!(
             "{} messages up to sequence {}, {} bytes, {}",

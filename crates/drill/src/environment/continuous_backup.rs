@@ -15,6 +15,7 @@ use lifeboat_engine::internal::backup::{
     AccountOptions, BackupOptions, BackupSummary, StreamBackup,
 };
 use lifeboat_model::internal::NameFilter;
+use lifeboat_model::internal::finding::Findings;
 
 /// The number of streams that are read in parallel.
 const JOBS: usize = 4;
@@ -129,7 +130,7 @@ impl ContinuousBackup {
                 consumers: backup.consumers,
                 unsaved_consumers: BTreeSet::new(),
                 missing: backup.missing,
-                notes: Vec::new(),
+                notes: Findings::default(),
                 attempts: 1,
                 decoded_bytes: backup.scan.stats.bytes,
                 elapsed: Duration::ZERO,

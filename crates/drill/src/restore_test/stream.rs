@@ -14,14 +14,13 @@ use super::settings::RestoreTestSettings;
 use super::timing::PhaseTimer;
 use crate::model::TestResult;
 use lifeboat_archive::internal::Level;
-use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
 use lifeboat_archive::internal::offline::{BackupFiles, OfflineError, verify};
 use lifeboat_engine::internal::backup::{
     BackupError, IfExists, Overrides, Progress, RestoreOptions, RestoreSummary, StreamBackup,
     plan_stream,
 };
 use lifeboat_model::internal::count;
-use lifeboat_model::internal::finding::{Finding, Kind, topics};
+use lifeboat_model::internal::finding::{Detail, Finding, Findings, Kind, topics};
 
 pub(super) struct Attempt {
     pub(super) restore_test: StreamTest,
@@ -137,7 +136,8 @@ async fn restore_backup(
             return;
         }
     };
-    let missing_in_backup = plan.findings.texts(Kind::Incomplete);
+    let mut missing_in_backup = plan.findings.clone();
+    missing_in_backup.retain(|finding| finding.kind() == Kind::Incomplete);
     restore_test
         .checks
         .push(complete(&missing_in_backup, backup));
@@ -215,9 +215,9 @@ fn sound(backup: &StreamBackup) -> Check {
     Check::pass(CheckName::Sound, detail)
 }
 
-fn complete(missing: &[String], backup: &StreamBackup) -> Check {
+fn complete(missing: &Findings, backup: &StreamBackup) -> Check {
     if !missing.is_empty() {
-        return Check::fail(CheckName::Complete, missing.join("; "));
+        return Check::fail(CheckName::Complete, missing.sentences().join("; "));
     }
     let detail = if backup.sealed {
         "the backup contains everything that its manifest lists"
@@ -250,7 +250,7 @@ async fn check_unreadable(stream: &StreamInput, error: &BackupError) -> Check {
 }
 
 /// Returns the checks that a successful restore has passed. `missing_in_backup` is what the check `complete` reports.
-fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> [Check; 3] {
+fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &Findings) -> [Check; 3] {
     let replicas: Vec<&str> = summary
         .replicas
         .iter()
@@ -275,7 +275,7 @@ fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> 
         Check::not_applicable(CheckName::Consumers, "the backup contains no consumers")
     } else {
         let consumers = count(summary.consumers as u64, "consumer");
-        let repeats = |finding: &Finding| is_about_redelivery(&finding.text);
+        let repeats = |finding: &Finding| finding.is(Detail::Redelivery);
         let detail = match summary.findings.iter().any(repeats) {
             true => format!("{consumers} restored; the notes say which messages come again"),
             false => format!("{consumers} restored with unchanged positions"),
@@ -285,10 +285,10 @@ fn checks_of_success(summary: &RestoreSummary, missing_in_backup: &[String]) -> 
     // A test can restore a stream without its upstreams.
     let mut findings = summary.findings.clone();
     findings.retain(|finding| finding.topic != topics::TEMPORARY_START);
-    let mut differences = findings.texts(Kind::Incomplete);
-    differences.retain(|text| {
-        !missing_in_backup.contains(text) && !summary.misplaced_consumers.contains(text)
+    findings.retain(|finding| {
+        !missing_in_backup.contains(finding) && !finding.is(Detail::MisplacedConsumer)
     });
+    let differences = findings.texts(Kind::Incomplete);
     let restored = if differences.is_empty() {
         restored()
     } else {

@@ -32,7 +32,7 @@ impl Action for BackupSystem {
         let (system, logins) = context.system_logins().await?;
         let summary = back_up_system(&system, &logins, &target, &options, &()).await?;
         if !summary.record.missing.is_empty() {
-            return Err(failed(summary.record.missing.join("; ")));
+            return Err(failed(summary.record.missing.sentences().join("; ")));
         }
         let streams = summary.accounts.iter().flat_map(|(account, saved)| {
             (saved.streams.iter()).filter(|(name, _)| context.is_in_account(name, account))

@@ -9,7 +9,7 @@ use super::family::Family;
 use super::overrides::Overrides;
 use lifeboat_client::internal::{Connection, RestoreTuning, SnapshotOptions};
 use lifeboat_model::internal::NameFilter;
-use lifeboat_model::internal::finding::Allowances;
+use lifeboat_model::internal::finding::{Allowances, Findings};
 
 /// How to back up a stream.
 #[derive(Debug, Clone, Copy)]
@@ -102,7 +102,7 @@ pub struct KeepNewer {
 }
 
 /// Backs a stream up to a directory, and returns what that lacks.
-type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Result<Vec<String>>>;
+type BackUp = for<'a> fn(&'a Connection, &'a str, &'a Path) -> BoxFuture<'a, Result<Findings>>;
 
 /// How to restore an account.
 #[derive(Debug, Clone)]

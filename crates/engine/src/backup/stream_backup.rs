@@ -13,6 +13,7 @@ use lifeboat_archive::internal::offline::{
     Assessment, BackupFiles, Resumption, assess, assess_scan,
 };
 use lifeboat_archive::internal::{Archive, Consumer, DefectKind, Level, MessageTotals, Scan};
+use lifeboat_model::internal::finding::Findings;
 use lifeboat_model::internal::{Sequences, parse_time_ns};
 
 /// A verified backup.
@@ -20,8 +21,8 @@ use lifeboat_model::internal::{Sequences, parse_time_ns};
 pub struct StreamBackup {
     /// Whether a manifest proves that the backup is complete.
     pub sealed: bool,
-    /// What the stream had and the backup lacks, in sentences.
-    pub missing: Vec<String>,
+    /// What the stream had and the backup lacks.
+    pub missing: Findings,
     /// The archive.
     pub archive: Archive,
     /// The content of the archive.

@@ -21,16 +21,23 @@ pub struct BackupSummary {
     pub consumers: Vec<Consumer>,
     /// Names of the consumers that could not be saved, because they had no leader.
     pub unsaved_consumers: BTreeSet<String>,
-    /// What the stream had and the backup does not have, in sentences.
-    pub missing: Vec<String>,
-    /// Additional information, in sentences. It does not make the backup incomplete.
-    pub notes: Vec<String>,
+    /// What the stream had and the backup does not have.
+    pub missing: Findings,
+    /// Additional information. It does not make the backup incomplete.
+    pub notes: Findings,
     /// Number of snapshots that were requested, including the last one.
     pub attempts: u32,
     /// Size of the archive after decompression, in bytes.
     pub decoded_bytes: u64,
     /// How long the backup took.
     pub elapsed: Duration,
+}
+
+impl BackupSummary {
+    /// Returns its notes, and what it lacks.
+    pub fn findings(&self) -> Findings {
+        self.notes.iter().chain(&self.missing).cloned().collect()
+    }
 }
 
 /// The result of a successful restore.

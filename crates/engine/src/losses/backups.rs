@@ -12,6 +12,7 @@ use super::recorded::RecordedLoss;
 use crate::backup::Baseline;
 use lifeboat_model::internal::accident::Accident;
 use lifeboat_model::internal::continuity::{Sighting, find_other_history};
+use lifeboat_model::internal::finding::Findings;
 use lifeboat_model::internal::{Identity, Origin};
 
 /// The backups that were found.
@@ -141,7 +142,11 @@ pub struct Backup {
     /// The last sequence of the stream.
     pub last_sequence: u64,
     /// The parts of the stream that the backup does not contain.
-    pub missing: Vec<String>,
+    #[cfg_attr(
+        feature = "recordings",
+        serde(with = "lifeboat_model::internal::finding::stored")
+    )]
+    pub missing: Findings,
 }
 
 /// A backup that is not usable.
@@ -201,7 +206,7 @@ mod tests {
             taken_at: OffsetDateTime::UNIX_EPOCH,
             messages: 20,
             last_sequence: 20,
-            missing: Vec::new(),
+            missing: Findings::default(),
         };
         for (read_at_ns, is_loss) in [(50, false), (150, true)] {
             let mut point = content(10, read_at_ns);

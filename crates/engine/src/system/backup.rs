@@ -14,9 +14,9 @@ use crate::backup::{
     AccountJob, AccountProgress, AccountSummary, BackupError, Result, back_up_accounts, now,
 };
 use crate::survey::SystemConnection;
-use lifeboat_archive::internal::compat::remarks::AccountMention;
 use lifeboat_archive::internal::offline::StreamRecord::{Failed, Saved};
 use lifeboat_archive::internal::offline::{Staging, SystemRecord};
+use lifeboat_model::internal::finding::Findings;
 
 /// The result of a system's backup.
 #[derive(Debug, Clone)]
@@ -33,16 +33,10 @@ pub struct SystemSummary {
 
 impl SystemSummary {
     /// Describes everything that the system had and the backup lacks.
-    pub fn missing(&self) -> Vec<String> {
+    pub fn missing(&self) -> Findings {
         let mut all = self.record.missing.clone();
         for (name, account) in &self.accounts {
-            all.extend(
-                account
-                    .record
-                    .missing()
-                    .iter()
-                    .map(|part| format!("account {name}: {part}")),
-            );
+            all.extend(account.record.missing().in_account(name));
         }
         all
     }
@@ -107,9 +101,9 @@ pub fn back_up_system<'a>(
                 Err(error) => {
                     entry.directory = None;
                     entry.streams.extend(account.seen_streams().cloned());
-                    record.missing.push(format!(
-                        "{} was not saved: {error}",
-                        AccountMention(&account.name)
+                    record.missing.push(SystemRecord::describe_lacking_streams(
+                        &account.name,
+                        format_args!("was not saved: {error}"),
                     ));
                 }
             }

@@ -14,9 +14,9 @@ use crate::copies::{StreamKey, UpstreamName};
 use crate::survey::{
     Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
 };
-use lifeboat_archive::internal::compat::remarks::{AccountMention, UNLISTED_JWTS};
 use lifeboat_archive::internal::offline::{AccountEntry, SystemRecord};
 use lifeboat_client::internal::{Connection, Exporter, Jwt, Membership, RequestError};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::{NameFilter, count};
 
 /// The time for listing the streams of all accounts.
@@ -146,14 +146,19 @@ impl Roster {
             .named_accounts()
             .filter(|(id, _)| !names.contains_key(*id));
         record.missing.extend(unknown.map(|(id, label)| {
-            format!("the servers do not know {} of {label}", AccountMention(id))
+            lack_of_account(
+                id,
+                format!("the servers do not know account {id} of {label}"),
+            )
         }));
         let selected = names
             .iter()
             .filter_map(|(id, name)| Some((id.clone(), options.filter.streams_of(id, name)?)));
         let selected = BTreeMap::from_iter(selected);
         let sessions = log_in(system, logins, selected.keys().cloned().collect(), &survey).await;
-        record.missing.extend(sessions.describe_unclaimed());
+        record
+            .missing
+            .add_all(topics::INCOMPLETE_BACKUP, sessions.describe_unclaimed());
         let imports = Imports::read(connection, &survey, connection.request_timeout()).await;
         let mut roster = Self {
             record,
@@ -171,7 +176,7 @@ impl Roster {
                 .get(&id)
                 .and_then(|session| session.source.clone());
             let denial = sessions.describe_denial(&id, &entry.name);
-            roster.record.notes.extend(denial);
+            roster.record.notes.add_all(topics::BACKUP_REMARK, denial);
             entry.imports.extend(imports.streams_of(&id));
             let all = known_streams(&id, &NameFilter::default(), &survey, &health);
             entry.has_other_streams = all.iter().any(|name| !streams.matches(name));
@@ -196,7 +201,7 @@ impl Roster {
                 roster
                     .record
                     .missing
-                    .push(format!("{} {lack}", AccountMention(&entry.name)));
+                    .push(SystemRecord::describe_lacking_streams(&entry.name, lack));
             }
             roster.record.accounts.insert(id, entry);
         }
@@ -221,9 +226,11 @@ impl Roster {
         };
         for account @ RosterAccount { id, name, .. } in &self.accounts {
             if let Some(error) = imports.failures.get(id) {
-                self.record.missing.push(format!(
-                    "the copies of {} can be ahead of their upstreams: {error}",
-                    AccountMention(name)
+                self.record.missing.push(lack_of_account(
+                    name,
+                    format!(
+                        "the copies of account {name} can be ahead of their upstreams: {error}"
+                    ),
                 ));
                 continue;
             }
@@ -233,15 +240,22 @@ impl Roster {
                     if upstream.api.is_some()
                         && !imports.resolve(id, upstream).is_some_and(is_saved)
                     {
-                        self.record.notes.push(format!(
-                            "{name}/{copy} copies {}, which is not in this backup",
-                            upstream.label()
-                        ));
+                        self.record.notes.add(
+                            topics::BACKUP_REMARK,
+                            format!(
+                                "{name}/{copy} copies {}, which is not in this backup",
+                                upstream.label()
+                            ),
+                        );
                     }
                 }
             }
         }
     }
+}
+
+fn lack_of_account(account: &str, text: String) -> Finding {
+    Finding::new(topics::INCOMPLETE_BACKUP, text).of_account(account)
 }
 
 fn begin_record(
@@ -253,16 +267,18 @@ fn begin_record(
     let mut record = SystemRecord::default();
     (record.began_at, record.lifeboat) = (began_at, lifeboat_model::internal::release::version());
     record.origin = survey.roll_call.origin();
-    record.notes.extend(
+    record.notes.add_all(
+        topics::BACKUP_REMARK,
         survey
             .roll_call
             .describe_other_domains()
             .chain(logins.ignored.clone()),
     );
     let unanswered = health.unanswered.iter();
-    record
-        .missing
-        .extend(unanswered.map(|what| format!("further accounts can have streams: {what}")));
+    record.missing.add_all(
+        topics::INCOMPLETE_BACKUP,
+        unanswered.map(|what| format!("further accounts can have streams: {what}")),
+    );
     record
 }
 
@@ -312,19 +328,24 @@ async fn read_jwts(
     system: &SystemConnection,
     survey: &Survey,
     options: &SystemOptions,
-    missing: &mut Vec<String>,
+    missing: &mut Findings,
 ) -> BTreeMap<String, Jwt> {
     let mut jwts = BTreeMap::new();
     let resolver = Resolver::open(system, system.connection.request_timeout()).await;
-    let resolver = resolver
-        .map_err(|error| missing.push(format!("the JWTs of the accounts were not saved: {error}")));
+    let resolver = resolver.map_err(|error| {
+        missing.add(
+            topics::INCOMPLETE_BACKUP,
+            format!("the JWTs of the accounts were not saved: {error}"),
+        )
+    });
     let Ok(Some(resolver)) = resolver else {
         return jwts;
     };
     if !resolver.can_store() && !options.accepts_unlisted_jwts {
-        missing.push(format!(
-        "{UNLISTED_JWTS}, so only the JWTs of loaded accounts were saved; if you keep all JWTs elsewhere, back up with --allow unlisted-jwts"
-    ));
+        missing.add(
+            topics::UNLISTED_JWTS,
+            "no resolver lists its accounts, so only the JWTs of loaded accounts were saved; if you keep all JWTs elsewhere, back up with --allow unlisted-jwts",
+        );
     }
     let ids = BTreeSet::from_iter(
         resolver
@@ -339,12 +360,16 @@ async fn read_jwts(
         match jwt {
             Ok(Some(jwt)) => drop(jwts.insert(id, jwt)),
             Ok(None) if survey.streams_of(&id).next().is_none() => {}
-            Ok(None) => missing.push(format!(
-                "no resolver has the JWT of account {name}; push it before a server restarts"
-            )),
-            Err(error) => missing.push(format!(
-                "the JWT of {} was not saved: {error}",
-                AccountMention(name)
+            // The backup has all that the servers have of this account, so the lack is one of the system.
+            Ok(None) => missing.add(
+                topics::INCOMPLETE_BACKUP,
+                format!(
+                    "no resolver has the JWT of account {name}; push it before a server restarts"
+                ),
+            ),
+            Err(error) => missing.push(lack_of_account(
+                name,
+                format!("the JWT of account {name} was not saved: {error}"),
             )),
         }
     }

@@ -10,6 +10,7 @@ use super::roster::{HEALTH_WITHIN, Roster, RosterAccount, take_survey};
 use crate::copies::StreamKey;
 use crate::survey::{Difference, Health, LASTING, SeenStream, SystemConnection, compare_replicas};
 use lifeboat_archive::internal::offline::AccountRecord;
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 
 type Saved<'a> = (&'a RosterAccount, &'a AccountRecord);
 
@@ -18,19 +19,17 @@ impl Roster {
     pub fn find_unsaved<'a>(
         system: &'a SystemConnection,
         saved: Vec<Saved<'a>>,
-    ) -> BoxFuture<'a, Vec<String>> {
+    ) -> BoxFuture<'a, Findings> {
         async move {
-            [
-                find_unlisted(system, &saved).await,
-                find_short_leaders(system, &saved).await,
-            ]
-            .concat()
+            let mut unsaved = find_unlisted(system, &saved).await;
+            unsaved.extend(find_short_leaders(system, &saved).await);
+            unsaved
         }
         .boxed()
     }
 }
 
-async fn find_unlisted(system: &SystemConnection, saved: &[Saved<'_>]) -> Vec<String> {
+async fn find_unlisted(system: &SystemConnection, saved: &[Saved<'_>]) -> Findings {
     let mut unlisted = BTreeSet::new();
     for (account, record) in saved {
         let names = account.seen_streams().chain(&account.suspects.unhealthy);
@@ -50,15 +49,18 @@ async fn find_unlisted(system: &SystemConnection, saved: &[Saved<'_>]) -> Vec<St
                 || !health.is_complete()
         });
     }
-    let describe = |(account, StreamKey { name, .. })| {
-        format!(
+    let describe = |(account, StreamKey { name, .. }): (&String, _)| {
+        let text = format!(
             "a server has stream {account}/{name}, but has not started it, or the meta leader does not list it; run `lifeboat triage`"
-        )
+        );
+        Finding::new(topics::INCOMPLETE_BACKUP, text)
+            .of_stream(&name)
+            .of_account(account)
     };
     unlisted.into_iter().map(describe).collect()
 }
 
-async fn find_short_leaders(system: &SystemConnection, saved: &[Saved<'_>]) -> Vec<String> {
+async fn find_short_leaders(system: &SystemConnection, saved: &[Saved<'_>]) -> Findings {
     let mut suspects = Vec::new();
     for (account, _) in saved {
         let selected = account
@@ -89,10 +91,13 @@ async fn find_short_leaders(system: &SystemConnection, saved: &[Saved<'_>]) -> V
             });
         }
     }
-    let describe = |(account, StreamKey { name, .. }, _)| {
-        format!(
+    let describe = |(account, StreamKey { name, .. }, _): (&String, _, _)| {
+        let text = format!(
             "a follower of stream {account}/{name} has more messages than its leader, from which it was saved; run `lifeboat triage`"
-        )
+        );
+        Finding::new(topics::INCOMPLETE_BACKUP, text)
+            .of_stream(&name)
+            .of_account(account)
     };
     suspects.into_iter().map(describe).collect()
 }

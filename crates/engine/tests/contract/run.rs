@@ -302,7 +302,13 @@ async fn save(
         let summary = back_up_account(connection, path, options, &()).await;
         return summary.map_or_else(
             |error| failed(&error),
-            |summary| (summary.record.missing(), summary.streams.len(), 0),
+            |summary| {
+                (
+                    summary.record.missing().sentences(),
+                    summary.streams.len(),
+                    0,
+                )
+            },
         );
     };
     match points.add(connection).await {

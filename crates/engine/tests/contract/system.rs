@@ -47,7 +47,7 @@ impl System {
         match back_up_system(&self.connection, &self.logins, path, &options, &()).await {
             Ok(summary) => {
                 let streams = summary.accounts.values().map(|one| one.streams.len());
-                (summary.missing(), streams.sum(), 0)
+                (summary.missing().sentences(), streams.sum(), 0)
             }
             Err(error) => (vec![error.to_string()], 0, 0),
         }

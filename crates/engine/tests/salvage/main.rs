@@ -104,7 +104,7 @@ fn check_case(fixture: &Fixture, layouts: &[&Layout], seed: u64) -> usize {
     let is_traceless = report
         .notes()
         .iter()
-        .any(|note| note.contains("no disk has a current index"))
+        .any(|note| note.text.contains("no disk has a current index"))
         && damages.iter().flatten().any(Damage::removes_bytes);
     let expected = fixture
         .published

@@ -1,9 +1,13 @@
 //! The list in which a command collects its findings.
 
+use std::collections::BTreeSet;
+
+use serde::{Serialize, Serializer};
+
 use super::topic::{Kind, Topic};
 use super::value::Finding;
 
-/// Findings, in the order in which they were found.
+/// Findings, in the order in which they were found. In JSON, they are a list of their sentences.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings(Vec<Finding>);
 
@@ -35,6 +39,11 @@ impl Findings {
         self.0.first()
     }
 
+    /// Returns the number of findings.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Whether nothing was found.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -50,6 +59,11 @@ impl Findings {
         self.iter().any(|finding| finding.kind() == kind)
     }
 
+    /// Returns all sentences.
+    pub fn sentences(&self) -> Vec<String> {
+        self.iter().map(Finding::to_string).collect()
+    }
+
     /// Returns the sentences of one kind.
     pub fn texts(&self, kind: Kind) -> Vec<String> {
         let of_kind = self.iter().filter(|finding| finding.kind() == kind);
@@ -59,6 +73,23 @@ impl Findings {
     /// Keeps only the findings for which `keep` is true.
     pub fn retain(&mut self, keep: impl FnMut(&Finding) -> bool) {
         self.0.retain(keep);
+    }
+
+    /// Keeps only the first of equal findings.
+    pub fn remove_repeats(&mut self) {
+        let mut known = BTreeSet::new();
+        self.retain(|finding| known.insert(finding.clone()));
+    }
+
+    /// Gives all findings another topic, because they mean something else to the command that reports them.
+    #[must_use]
+    pub fn under(self, topic: Topic) -> Self {
+        let findings = self.into_iter().map(|finding| Finding {
+            place: finding.place,
+            detail: finding.detail,
+            ..Finding::new(topic, finding.text)
+        });
+        findings.collect()
     }
 
     /// Says which stream all findings concern.
@@ -89,6 +120,12 @@ impl Findings {
             finding.text = format!("{name}: {}", finding.text);
         }
         self
+    }
+}
+
+impl Serialize for Findings {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.iter().map(|finding| &finding.text))
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::fmt;
 
+use super::detail::Detail;
 use super::place::Place;
 use super::severity::Severity;
 use super::topic::{Kind, Topic};
 
 /// Something that a command has found.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// What has been found.
     pub topic: Topic,
@@ -15,6 +16,8 @@ pub struct Finding {
     pub severity: Severity,
     /// Where it has been found.
     pub place: Place,
+    /// What code has to know beyond that.
+    pub detail: Option<Detail>,
     /// The sentence for the user. No code reads it.
     pub text: String,
 }
@@ -31,6 +34,7 @@ impl Finding {
             topic,
             severity,
             place: Place::default(),
+            detail: None,
             text: text.into(),
         }
     }
@@ -61,6 +65,23 @@ impl Finding {
     pub fn on_node<'a>(mut self, node: impl Into<Option<&'a str>>) -> Self {
         self.place.node = node.into().map(str::to_owned);
         self
+    }
+
+    /// Adds what distinguishes it from others of its topic and place.
+    #[must_use]
+    pub fn with(mut self, detail: Detail) -> Self {
+        self.detail = Some(detail);
+        self
+    }
+
+    /// Whether it has this detail.
+    pub fn is(&self, detail: Detail) -> bool {
+        self.detail == Some(detail)
+    }
+
+    /// Whether it is about this account as a whole, and not about one of its streams.
+    pub fn concerns_account(&self, account: &str) -> bool {
+        self.place.account.as_deref() == Some(account) && self.place.stream.is_none()
     }
 
     /// Turns the finding of an account into one of its system, also in its sentence.

@@ -78,7 +78,7 @@ pub fn republish<'a>(
         choice
             .summary
             .findings
-            .add_all(topics::INCOMPLETE_BACKUP, &backup.missing);
+            .extend(backup.missing.clone().under(topics::INCOMPLETE_BACKUP));
         if choice.publications.is_empty() {
             return Ok(choice.summary);
         }

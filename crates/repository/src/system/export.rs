@@ -14,7 +14,6 @@ use crate::export::{Export, ExportOptions};
 use crate::incident::Incident;
 use crate::point::{Point, time_text};
 use crate::repository::Repository;
-use lifeboat_archive::internal::compat::remarks::{AccountMention, findings_of};
 use lifeboat_archive::internal::offline::{Staging, SystemRecord};
 use lifeboat_model::internal::finding::{Findings, topics};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
@@ -103,15 +102,19 @@ impl SystemRepository {
             let is_damaged =
                 !damage.is_empty() || accounts.values().any(|one| !one.damaged.is_empty());
             record.ended_at = time_text(point.ended_at);
-            record.missing.extend(damage);
+            record.missing.add_all(topics::INCOMPLETE_BACKUP, damage);
             record.missing.extend(absences);
             let unselected = point.describe_unselected(|id| record.accounts.contains_key(id));
             missing.add_all(topics::UNSELECTED_STREAM, unselected);
-            record.notes.extend(point.describe_gone());
-            record.notes.extend(point.describe_unselected(|_| true));
+            record
+                .notes
+                .add_all(topics::BACKUP_REMARK, point.describe_gone());
+            record
+                .notes
+                .add_all(topics::BACKUP_REMARK, point.describe_unselected(|_| true));
             record.write(staging.path())?;
             staging.commit(None)?;
-            missing.extend(findings_of(&record.missing, &[]));
+            missing.extend(record.missing.clone());
             for (name, export) in &accounts {
                 missing.extend(export.missing.clone().in_account(name));
             }
@@ -134,14 +137,14 @@ fn select(record: &mut SystemRecord, filter: &SystemFilter) {
 }
 
 /// Describes the selected streams of an account that has nothing to export.
-fn describe_absent(point: &Point, account: &str, names: &NameFilter) -> Vec<String> {
+fn describe_absent(point: &Point, account: &str, names: &NameFilter) -> Findings {
     point
         .absent_streams()
         .filter(|(stream, _)| names.matches(stream))
         .map(|(stream, reason)| {
-            format!(
-                "{} lacks stream {stream}: {reason}",
-                AccountMention(account)
+            SystemRecord::describe_lacking_streams(
+                account,
+                format_args!("lacks stream {stream}: {reason}"),
             )
         })
         .collect()

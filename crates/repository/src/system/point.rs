@@ -8,8 +8,8 @@ use time::format_description::well_known::Rfc3339;
 use time::serde::rfc3339;
 
 use crate::point::{Point, label_of, time_text};
-use lifeboat_archive::internal::compat::remarks::AccountMention;
 use lifeboat_archive::internal::offline::SystemRecord;
+use lifeboat_model::internal::finding::{Findings, topics};
 use lifeboat_model::internal::{NameFilter, SystemFilter};
 
 /// A restore point of all accounts.
@@ -85,8 +85,8 @@ impl SystemPoint {
         // Its logins fail too. What it lacked before stays missing.
         let (own, before) = (&self.record, &previous.record);
         let others = (own.missing.iter())
-            .filter(|text| !own.mentions(text, id) && !own.mentions(text, &kept.name));
-        let lacked = (before.missing.iter()).filter(|text| before.mentions(text, &earlier.name));
+            .filter(|lack| !lack.concerns_account(id) && !lack.concerns_account(&kept.name));
+        let lacked = (before.missing.iter()).filter(|lack| lack.concerns_account(&earlier.name));
         self.record.missing = others.chain(lacked).cloned().collect();
         let seen_at = (previous.gone.get(id).or(previous.unselected.get(id)))
             .cloned()
@@ -100,7 +100,7 @@ impl SystemPoint {
 
     fn lacks_part_of(&self, name: &str) -> bool {
         let mut all = self.record.missing.iter();
-        all.any(|text| self.record.mentions(text, name))
+        all.any(|lack| lack.concerns_account(name))
     }
 
     fn has_name(&self, name: &str) -> bool {
@@ -130,15 +130,13 @@ impl SystemPoint {
             // Without its JWT, the servers know only the key of an account.
             if has_lost_name {
                 entry.name.clone_from(&earlier.name);
-                for text in &mut self.record.missing {
-                    *text = AccountMention(id).renamed_in(text, &entry.name);
-                }
+                self.record.missing = rename_account(&self.record.missing, id, &entry.name);
             }
             entry.directory.clone_from(&earlier.directory);
             entry.login = entry.login.take().or_else(|| earlier.login.clone());
             if entry.jwt.is_some() && entry.jwt_issued_at < earlier.jwt_issued_at {
                 entry.jwt = None;
-                self.record.notes.push(format!(
+                self.record.notes.add(topics::BACKUP_REMARK, format!(
                     "the servers have an older JWT of account {} than an earlier point, which is kept; run `lifeboat triage`",
                     entry.name
                 ));
@@ -192,10 +190,12 @@ impl SystemPoint {
         });
         for name in &Vec::from_iter(unread.map(|(_, one)| one.name.clone())) {
             if !self.lacks_part_of(name) {
-                self.record.missing.push(format!(
-                    "{} has no working login, so its earlier state is kept",
-                    AccountMention(name)
-                ));
+                self.record
+                    .missing
+                    .push(SystemRecord::describe_lacking_streams(
+                        name,
+                        "has no working login, so its earlier state is kept",
+                    ));
             }
         }
     }
@@ -223,17 +223,30 @@ impl SystemPoint {
     }
 }
 
+/// Gives an account its name in the findings that know only its key.
+fn rename_account(lacks: &Findings, key: &str, name: &str) -> Findings {
+    let renamed = lacks.iter().cloned().map(|mut lack| {
+        if !lack.concerns_account(key) {
+            return lack;
+        }
+        lack.text = lack.text.replacen(key, name, 1);
+        lack.of_account(name)
+    });
+    renamed.collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use lifeboat_model::internal::finding::Finding;
 
-    fn point(accounts: &[&str], missing: &[&str]) -> SystemPoint {
+    fn point(accounts: &[&str], missing: &[&Finding]) -> SystemPoint {
         let mut record = SystemRecord::default();
         for name in accounts {
             record.accounts.entry((*name).into()).or_default().name = (*name).into();
             record.assign_directory(name);
         }
-        record.missing = missing.iter().map(|text| (*text).into()).collect();
+        record.missing = missing.iter().copied().cloned().collect();
         SystemPoint {
             number: 1,
             ended_at: OffsetDateTime::UNIX_EPOCH,
@@ -248,13 +261,16 @@ mod tests {
     #[test]
     fn account_that_is_gone_takes_no_lack_of_one_with_a_longer_name() {
         let both = ["shop", "shop eu"];
-        let (old, new) = ("account shop eu was slow", "account shop eu has no login");
+        let old = &SystemRecord::describe_lacking_streams("shop eu", "was slow");
+        let new = &SystemRecord::describe_lacking_streams("shop eu", "has no login");
         let mut next = point(&["shop eu"], &[new]);
         next.continue_from(&point(&both, &[old]), &SystemFilter::default());
-        assert_eq!(next.record.missing, [new]);
+        assert_eq!(Vec::from_iter(&next.record.missing), [new]);
 
         let mut unread = point(&both, &[new]);
         unread.report_unread(|_| false);
-        assert!(unread.record.missing[1].starts_with("account shop has no working login"));
+        assert!(
+            unread.record.missing.sentences()[1].starts_with("account shop has no working login")
+        );
     }
 }

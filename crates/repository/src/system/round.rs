@@ -6,8 +6,7 @@ use super::point::SystemPoint;
 use crate::keys::Identities;
 use crate::repository::Repository;
 use crate::writer::Round;
-use lifeboat_archive::internal::compat::remarks::findings_of;
-use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::finding::{Detail, Findings, topics};
 
 /// The result of reading a system once.
 #[derive(Debug, Clone)]
@@ -23,15 +22,16 @@ pub struct SystemRound {
 impl SystemRound {
     /// Returns what the round has found apart from [`Self::missing`], such as new incidents.
     pub fn events(&self) -> Findings {
-        let mut events = Findings::default();
-        events.add_all(topics::POINT_NOTE, &self.point.record.notes);
+        let mut events = self.point.record.notes.clone().under(topics::POINT_NOTE);
         for (name, (repository, round)) in &self.accounts {
             for mut event in round.events.clone() {
                 let mut incidents = round.incidents.iter();
                 // The numbers of an account's points differ from those of its system.
-                if let Some(incident) =
-                    incidents.find(|incident| incident.to_string() == event.text)
-                {
+                if let Some(incident) = incidents.find(|incident| {
+                    event.is(Detail::NewIncident {
+                        point: incident.point,
+                    }) && event.place.stream.as_ref() == Some(&incident.stream)
+                }) {
                     event.text =
                         incident.describe(Some(repository.location()), &Identities::default());
                 }
@@ -43,7 +43,7 @@ impl SystemRound {
 
     /// Describes everything that the system has and the point lacks.
     pub fn missing(&self) -> Findings {
-        let mut missing = findings_of(&self.point.record.missing, &[]);
+        let mut missing = self.point.record.missing.clone();
         let gone = self.point.describe_gone();
         missing.add_all(
             topics::INCOMPLETE_BACKUP,

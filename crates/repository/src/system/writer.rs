@@ -16,7 +16,6 @@ use crate::keys::Recipients;
 use crate::point::now;
 use crate::repository::Repository;
 use crate::writer::{HEARTBEAT, Pace, Round, Writer};
-use lifeboat_archive::internal::compat::remarks::AccountMention;
 use lifeboat_archive::internal::offline::SystemRecord;
 use lifeboat_engine::internal::backup::{
     AccountProgress, back_up_changes_together, for_each_account,
@@ -332,11 +331,12 @@ impl SystemWriter {
         if rounds.is_empty() && !failures.is_empty() {
             return Err(failures.remove(0).1);
         }
-        point.record.missing.extend(
-            failures
-                .iter()
-                .map(|(name, error)| format!("{} was not saved: {error}", AccountMention(name))),
-        );
+        point
+            .record
+            .missing
+            .extend(failures.iter().map(|(name, error)| {
+                SystemRecord::describe_lacking_streams(name, format_args!("was not saved: {error}"))
+            }));
         Ok(rounds)
     }
 }

@@ -20,6 +20,7 @@ use super::state::State;
 use crate::error::Result;
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{Changes, Excess, RoundLimits};
+use lifeboat_model::internal::finding::topics;
 
 /// The number of rounds within the limits after which a stream is no longer slow.
 const FORGET_AFTER: u32 = 20;
@@ -157,9 +158,7 @@ impl Background {
             // One late round can be the death of a leader, for which a job would only wait too.
             let is_repeated = std::mem::take(&mut one.quick_rounds) == 1;
             if let Some(change) = changes.streams.get_mut(&stream) {
-                change.notes.push(String::from(
-                    "it is slow in every round, and the other streams wait for it; give it a repository of its own",
-                ));
+                change.notes.add(topics::POINT_NOTE, "it is slow in every round, and the other streams wait for it; give it a repository of its own");
             } else if !limits.awaited.contains(&stream) && (excess == Excess::Size || is_repeated) {
                 one.phase = Phase::Queued(excess);
             }

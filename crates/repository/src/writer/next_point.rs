@@ -119,7 +119,7 @@ pub(super) fn keep_failures(
             point.unconfirmed.insert(stream.clone(), earlier.clone());
             let text =
                 format!("stream {stream} needs a backup, or --exclude; at its last one: {reason}");
-            point.missing.push(text.clone());
+            point.add_lack(stream, text.clone());
             kept.push(Finding::new(topics::OUTDATED_STREAM, text).of_stream(stream));
         }
     }
@@ -154,9 +154,7 @@ pub(super) fn point_with_stream(
     };
     let mut point = next_point(state, changes, &ownership, previous.began_at, now(true));
     let reason = "it was saved in the background, apart from the other streams";
-    point
-        .missing
-        .push(format!("stream {stream} can be behind: {reason}"));
+    point.add_lack(stream, format!("stream {stream} can be behind: {reason}"));
     let (last_read_at, failure) = (Some(read_at), Some(String::from(reason)));
     (point.unconfirmed).insert(
         stream.to_owned(),
@@ -169,7 +167,7 @@ pub(super) fn point_with_stream(
 }
 
 fn add_totals(point: &mut Point, state: &State, changes: &Changes) {
-    for stream in point.streams.keys() {
+    for stream in &Vec::from_iter(point.streams.keys().cloned()) {
         let change = changes.streams.get(stream);
         let baseline = change
             .map(|change| &change.baseline)
@@ -183,9 +181,10 @@ fn add_totals(point: &mut Point, state: &State, changes: &Changes) {
         };
         // The details can have subjects, so only the part has them.
         if change.map_or_else(was_incomplete, |change| !change.missing.is_empty()) {
-            point
-                .missing
-                .push(format!("stream {stream} lacks messages or consumers"));
+            point.add_lack(
+                stream,
+                format!("stream {stream} lacks messages or consumers"),
+            );
         }
     }
 }

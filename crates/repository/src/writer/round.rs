@@ -4,10 +4,9 @@ use time::OffsetDateTime;
 
 use crate::incident::Incident;
 use crate::point::Point;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::StreamRecord;
 use lifeboat_engine::internal::backup::{Changes, Continuity};
-use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_model::internal::finding::{Detail, Finding, Findings, topics};
 
 /// The result of reading an account once.
 #[derive(Debug, Clone)]
@@ -53,16 +52,21 @@ pub(super) fn events_of(point: &Point, open: &[Incident], changes: &Changes) -> 
         let stream = &incident.stream;
         let change = changes.streams.get(stream);
         let has_lost = change.is_some_and(|change| change.loss.is_incident());
-        let text = if incident.point == point.number {
-            incident.to_string()
+        let event = if incident.point == point.number {
+            Finding::new(topics::INCIDENT, incident.to_string()).with(Detail::NewIncident {
+                point: point.number,
+            })
         } else if incident.covers_later_losses && has_lost {
-            format!(
-                "stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions"
+            Finding::new(
+                topics::INCIDENT,
+                format!(
+                    "stream {stream} has lost messages or consumers again; if its clients delete them, pass --allow-deletions"
+                ),
             )
         } else {
             continue;
         };
-        events.push(Finding::new(topics::INCIDENT, text).of_stream(stream));
+        events.push(event.of_stream(stream));
     }
 
     for (stream, change) in &changes.streams {
@@ -104,21 +108,27 @@ pub(super) fn unsaved_losses(previous: &Point, changes: &Changes) -> Findings {
 pub(super) fn notes_of(changes: &Changes) -> Findings {
     let mut notes = Findings::default();
     for (stream, change) in &changes.streams {
-        for note in &change.notes {
-            let text = format!("stream {stream}: {note}");
-            notes.push(Finding::new(topics::POINT_NOTE, text).of_stream(stream));
-        }
+        notes.extend(
+            change
+                .notes
+                .clone()
+                .under(topics::POINT_NOTE)
+                .about_stream(stream),
+        );
     }
     notes
 }
 
 pub(super) fn missing_of(point: &Point, changes: &Changes) -> Findings {
-    let mut missing = findings_of(&point.missing, &[]);
+    let mut missing = point.missing.clone();
     for (stream, change) in &changes.streams {
-        for part in &change.missing {
-            let text = format!("stream {stream}: {part}");
-            missing.push(Finding::new(topics::INCOMPLETE_BACKUP, text).of_stream(stream));
-        }
+        missing.extend(
+            change
+                .missing
+                .clone()
+                .under(topics::INCOMPLETE_BACKUP)
+                .about_stream(stream),
+        );
     }
     missing
 }

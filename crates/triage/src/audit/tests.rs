@@ -16,7 +16,7 @@ use super::upstreams::{MirrorProgress, Upstream};
 use lifeboat_client::internal::{ReplicaState, UpstreamInfo};
 use lifeboat_engine::internal::losses::{Backup, Backups};
 use lifeboat_engine::internal::survey::Replica;
-use lifeboat_model::internal::finding::{Finding, Severity, Topic, topics};
+use lifeboat_model::internal::finding::{Finding, Findings, Severity, Topic, topics};
 
 const NOW: OffsetDateTime = datetime!(2026-11-25 12:00:00 UTC);
 
@@ -77,7 +77,7 @@ fn with_backup(mut facts: Facts, hours: i64, last_sequence: u64) -> Facts {
         taken_at: NOW - time::Duration::hours(hours),
         messages: 1,
         last_sequence,
-        missing: Vec::new(),
+        missing: Findings::default(),
     };
     let newest = BTreeMap::from([(String::from("S"), backup)]);
     let rejected = Vec::new();

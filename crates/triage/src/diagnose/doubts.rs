@@ -1,5 +1,6 @@
 //! Says why a stream whose replicas agree may still not work, or may have lost something.
 
+use super::links::Oddity;
 use super::stream::Stream;
 use crate::audit::facts_of;
 use crate::diagnosis::{Diagnosis, list};
@@ -19,18 +20,21 @@ impl Stream<'_> {
     pub(super) fn find_doubt(self, seen: &SeenStream) -> Option<Diagnosis> {
         self.find_reported_error(seen)
             .or_else(|| self.find_absence())
-            .or_else(|| {
-                let detail = self.find_oddity(seen).filter(|_| !self.is_dismissed())?;
-                if self.has_just_restarted(seen)
-                    && Some(&detail) == self.describe_silence().as_ref()
-                {
-                    return Some(Diagnosis::new(
-                        Repairing,
-                        "it is connecting to its upstream again, after a restart",
-                    ));
+            .or_else(|| self.judge_oddity(seen))
+    }
+
+    fn judge_oddity(self, seen: &SeenStream) -> Option<Diagnosis> {
+        Some(
+            match self.find_oddity(seen).filter(|_| !self.is_dismissed())? {
+                Oddity::Silence(_) if self.has_just_restarted(seen) => Diagnosis::new(
+                    Repairing,
+                    "it is connecting to its upstream again, after a restart",
+                ),
+                Oddity::Silence(detail) | Oddity::Other(detail) => {
+                    self.acceptable(Diagnosis::new(Unknown, detail), None)
                 }
-                Some(self.acceptable(Diagnosis::new(Unknown, detail), None))
-            })
+            },
+        )
     }
 
     /// Whether a server has restarted since the creation of the stream, and so recently that copies can still be connecting.
@@ -99,13 +103,13 @@ impl Stream<'_> {
         }))
     }
 
-    fn find_oddity(self, seen: &SeenStream) -> Option<String> {
+    fn find_oddity(self, seen: &SeenStream) -> Option<Oddity> {
         let Self { situation, key, .. } = self;
         if let Some(bytes) = situation.dropped_bytes.get(key) {
-            return Some(format!(
+            return Some(Oddity::Other(format!(
                 "{} has dropped damaged messages, {bytes} bytes in all; salvage a copy of its disk together with the backups",
                 list(&seen.peers)
-            ));
+            )));
         }
         if let Some(doubt) = self.find_broken_link() {
             return Some(doubt);
@@ -114,13 +118,13 @@ impl Stream<'_> {
         earlier.info = Some(seen.info.clone());
         if let Some((consumer, position)) = earlier.consumers_ahead().next() {
             let harm = Lead::of(position, seen.info.state.last_seq)?.describe();
-            return Some(format!(
+            return Some(Oddity::Other(format!(
                 "its consumer {} is beyond its end, so {harm}; `lifeboat audit` says how to move it",
                 consumer.name
-            ));
+            )));
         }
         (self.best_backup().is_none() && self.may_have_begun_again(seen)).then(|| {
-            String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --accept if it had nothing")
+            Oddity::Other(String::from("it looks like a stream that was lost and has returned empty, and no backup shows what it had; pass --backups, or --accept if it had nothing"))
         })
     }
 

@@ -15,6 +15,13 @@ use lifeboat_engine::internal::links::{
 };
 use lifeboat_model::internal::{RetentionPolicy, count};
 
+/// Why a stream whose replicas agree is not known to be healthy, with its description.
+pub(super) enum Oddity {
+    /// A copy does not hear from its upstream. A restart can explain that.
+    Silence(String),
+    Other(String),
+}
+
 /// The verdict on the link of a copy to one upstream.
 struct JudgedLink<'a> {
     name: UpstreamName<'a>,
@@ -90,16 +97,22 @@ impl<'a> Stream<'a> {
     }
 
     /// Describes the worst that is wrong with its links. A missing import explains silence, and both explain a stall.
-    pub(super) fn find_broken_link(self) -> Option<String> {
+    pub(super) fn find_broken_link(self) -> Option<Oddity> {
         let configs = self.situation.seen(self.key)?.info.settings().links();
         let links = Vec::from_iter(configs.filter_map(|config| self.judge_link(config)));
 
         (links.iter().find_map(|link| self.describe_fork(link)))
             .or_else(|| links.iter().find_map(|link| self.describe_lead(link)))
             .or_else(|| self.describe_lacking_import())
-            .or_else(|| self.describe_silence())
-            .or_else(|| self.describe_waiting_consumer())
-            .or_else(|| links.iter().find_map(|link| self.describe_stall(link)))
+            .map(Oddity::Other)
+            .or_else(|| self.describe_silence().map(Oddity::Silence))
+            .or_else(|| self.describe_waiting_consumer().map(Oddity::Other))
+            .or_else(|| {
+                links
+                    .iter()
+                    .find_map(|link| self.describe_stall(link))
+                    .map(Oddity::Other)
+            })
     }
 
     /// Returns the upstream of a mirror that is ahead of it, or has other messages at its sequences.
@@ -177,7 +190,7 @@ impl<'a> Stream<'a> {
         Some(format!("it {lack}"))
     }
 
-    pub(super) fn describe_silence(self) -> Option<String> {
+    fn describe_silence(self) -> Option<String> {
         let upstream = self.situation.links().find_silent(self.key)?;
         Some(format!(
             "it does not hear from its upstream {upstream}; if that lasts two minutes, check the imports of its account"

@@ -158,7 +158,7 @@ impl<'a> Stream<'a> {
             backup
                 .missing
                 .iter()
-                .flat_map(|part| ["; the backup is incomplete: ", part]),
+                .flat_map(|part| ["; the backup is incomplete: ", &part.text]),
         );
         let saved = self
             .baseline_of(backup)

@@ -20,6 +20,7 @@ use crate::offline::source_resumption::SourceResumption;
 use crate::offline::store_in_use;
 use crate::{Archive, ArchiveFormat, Level, ReadCallback, copy_blocks, write_directory};
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::Findings;
 
 /// Options for [`extract`].
 #[derive(Debug, Clone)]
@@ -48,7 +49,7 @@ pub struct ExtractSummary {
     /// Number of consumers.
     pub consumers: usize,
     /// Descriptions of what is missing from the backup.
-    pub missing: Vec<String>,
+    pub missing: Findings,
 }
 
 /// Extracts the stream of a backup into a data directory, which is the `store_dir` in a server's configuration. It

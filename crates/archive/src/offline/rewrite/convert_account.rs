@@ -10,15 +10,16 @@ use crate::offline::account_streams::open_streams;
 use crate::offline::disk::staging::Staging;
 use crate::offline::error::{OfflineError, Result};
 use crate::offline::manifest::Manifest;
-use crate::{ArchiveError, ReadCallback, Severity};
+use crate::{ArchiveError, ReadCallback};
+use lifeboat_model::internal::finding::Findings;
 
 /// The result of [`convert_account`].
 #[derive(Debug, Clone)]
 pub struct AccountConversion {
     /// The manifests of the new backups, by the name of the stream.
     pub streams: Vec<Manifest>,
-    /// Descriptions of what is missing from both the original and the new backup.
-    pub missing: Vec<String>,
+    /// What both the original and the new backup lack, apart from that which the manifests list.
+    pub missing: Findings,
 }
 
 /// Converts the backup of an account into a new directory.
@@ -39,11 +40,7 @@ pub fn convert_account(
     check_target(&account.path, target)?;
     let (backups, defects) = open_streams(account)?;
     defects.check()?;
-    let gaps = defects
-        .kept()
-        .iter()
-        .filter(|defect| defect.severity == Severity::Missing);
-    let mut missing: Vec<_> = gaps.map(ToString::to_string).collect();
+    let missing = defects.missing();
     let mut streams = Vec::new();
     let staging = Staging::create(target)?;
     for (name, backup) in &backups {
@@ -56,12 +53,6 @@ pub fn convert_account(
         {
             part.write(&directory)?;
         }
-        missing.extend(
-            manifest
-                .missing
-                .iter()
-                .map(|part| format!("stream {name}: {part}")),
-        );
         streams.push(manifest);
     }
     if let Some(record) = &account.record {

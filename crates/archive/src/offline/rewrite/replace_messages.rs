@@ -8,7 +8,6 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::rewrite_source::{RewriteOptions, RewriteSource, new_state};
-use crate::compat::remarks::is_about_redelivery;
 use crate::offline::assessment::assess;
 use crate::offline::backup_files::BackupFiles;
 use crate::offline::consumers::SavedConsumer;
@@ -19,6 +18,7 @@ use crate::offline::manifest::Manifest;
 use crate::offline::resumption::describe_repeated_deliveries;
 use crate::{Archive, ArchiveFormat, BackupLayout, Level, MessageTotals, Scan};
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::Detail;
 use lifeboat_model::internal::{Sequences, time_text};
 
 /// Writes a backup with the configuration, the consumers and the last sequence of a sealed one, and the `live` messages of
@@ -82,7 +82,7 @@ fn write_backup(
     backup.source_positions()?.write(&staging)?;
 
     let (mut notes, saved) = (backup.notes(), &backup.saved_consumers);
-    notes.retain(|note| !is_about_redelivery(note));
+    notes.retain(|note| !note.is(Detail::Redelivery));
     let mut saved_consumers_sha256 = None;
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, &staging)?);

@@ -43,6 +43,7 @@ use super::error::{OfflineError, Result};
 use super::manifest::Manifest;
 use crate::{ArchiveError, ReadCallback};
 use discover::{find_streams, real_path};
+use lifeboat_model::internal::finding::topics;
 use search::is_account_name;
 
 /// Salvages streams into `<target>/<account>/<stream>`. Each account becomes an ordinary backup, whose manifests state what
@@ -103,7 +104,9 @@ pub fn salvage(options: &SalvageOptions, on_read: Option<&ReadCallback>) -> Resu
     records.retain(|_, record| record.saved().next().is_some());
     if let Some(staging) = staging.filter(|_| !records.is_empty()) {
         for (account, mut record) in records {
-            record.unexplained.extend(report.describe_skipped());
+            record
+                .unexplained
+                .add_all(topics::INCOMPLETE_BACKUP, report.describe_skipped());
             record.write(&staging.path().join(account))?;
         }
         staging.commit(on_read)?;

@@ -88,17 +88,21 @@ pub struct SalvagedStream {
 
 impl SalvagedStream {
     /// Describes the sequences, consumers and positions that are missing.
-    pub fn missing(&self) -> Vec<String> {
-        self.findings.texts(Kind::Incomplete)
+    pub fn missing(&self) -> Findings {
+        let findings = self.findings.iter();
+        findings
+            .filter(|finding| finding.kind() == Kind::Incomplete)
+            .cloned()
+            .collect()
     }
 
-    /// Returns the sentences of all other findings.
-    pub fn notes(&self) -> Vec<String> {
-        let others = self
-            .findings
-            .iter()
-            .filter(|finding| finding.kind() != Kind::Incomplete);
-        others.map(ToString::to_string).collect()
+    /// Returns all other findings.
+    pub fn notes(&self) -> Findings {
+        let findings = self.findings.iter();
+        findings
+            .filter(|finding| finding.kind() != Kind::Incomplete)
+            .cloned()
+            .collect()
     }
 
     pub(super) fn add(&mut self, topic: Topic, text: impl Into<String>) {

@@ -28,7 +28,7 @@ use crate::offline::disk::staging::Staging;
 use crate::offline::rewrite::rewrite_source::{RewriteSource, is_mirror, new_state};
 use crate::{ArchiveFormat, BackupLayout, Consumer, ReadCallback, Scan, StreamMeta};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::finding::{Findings, topics};
 use lifeboat_model::internal::{Origin, RemovalRules, Sequences, count, time_text};
 
 /// The lost ranges that get a sentence of their own.
@@ -117,7 +117,9 @@ pub(super) fn salvage_stream(
     let (source, format) = rewrite_source(plan, config.meta, consumers.all);
     let (scan, saved) = (&source.scan, &consumers.reports);
     let repeats = describe_repeated_deliveries(&source.archive, scan, &source.meta.config, saved);
-    report.findings.add_all(topics::SALVAGE_REMARK, repeats?);
+    report
+        .findings
+        .extend(repeats?.under(topics::SALVAGE_REMARK));
     let written = target.map(|target| {
         let content = Content {
             source: &source,
@@ -326,14 +328,16 @@ fn write(
         "`lifeboat salvage` made this backup from {}",
         count(newest.len() as u64, "source")
     );
-    let notes = [made].into_iter().chain(report.notes());
+    let mut notes = Findings::default();
+    notes.add(topics::BACKUP_REMARK, made);
+    notes.extend(report.notes().under(topics::BACKUP_REMARK));
     let mut manifest = Manifest {
         metadata_sha256: staging.write_metadata(&source.meta.config, &source.state)?,
         saved_consumers_sha256: saved_consumers_sha256.transpose()?,
-        missing: report.missing(),
+        missing: report.missing().under(topics::INCOMPLETE_BACKUP),
         server: sealed.and_then(|(_, manifest)| manifest.server.clone()),
         taken_at: taken_at.unwrap_or_else(|| time_text(Some(source.made_at_ns))),
-        notes: Some(notes.collect()),
+        notes: Some(notes),
         salvage: Some(record),
         origin,
         ..Manifest::for_archive(&source.meta.name, &scan, archive_bytes, archive_sha256)

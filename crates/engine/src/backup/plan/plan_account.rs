@@ -18,7 +18,6 @@ use super::target_account::TargetAccount;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::{AccountRestoreOptions, RestoreOptions};
 use crate::backup::stream_backup::StreamBackup;
-use lifeboat_archive::internal::compat::remarks::findings_of;
 use lifeboat_archive::internal::offline::{AccountFiles, AccountStreams, BackupFiles};
 use lifeboat_archive::internal::{DefectKind, Severity};
 use lifeboat_client::internal::Connection;
@@ -167,9 +166,7 @@ pub(super) fn begin_plan(
             topics::INCOMPLETE_BACKUP,
             String::from("this backup was interrupted: streams may be missing"),
         ),
-        Some(record) => account
-            .findings
-            .extend(findings_of(&record.missing_streams(), &[])),
+        Some(record) => account.findings.extend(record.missing_streams()),
         None => {}
     }
     for defect in streams.defects.kept() {

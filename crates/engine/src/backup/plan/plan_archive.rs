@@ -14,7 +14,7 @@ use lifeboat_archive::internal::offline::{
 };
 use lifeboat_archive::internal::{ArchiveFormat, Compression, Consumer, ConsumerState};
 use lifeboat_client::internal::{RESETS_CONSUMERS_SINCE, SERVER_PING};
-use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::finding::{Detail, Finding, topics};
 
 /// The first version that writes and restores message archives, and restores memory streams.
 pub const MESSAGE_ARCHIVES_SINCE: Version = Version::new(2, 15, 0);
@@ -115,7 +115,7 @@ impl RestorePlan {
             self.adapt_memory_consumers(resumption.consumers_mut(), server);
         }
         self.findings
-            .add_all(topics::RESUMPTION, resumption.notes());
+            .extend(resumption.notes().under(topics::RESUMPTION));
         let keeps_dead_letters = server.is_some_and(|version| *version >= KEEPS_DEAD_LETTERS_SINCE);
         self.consumers = resumption.into_consumers(keeps_dead_letters);
         if self.format == ArchiveFormat::Message {
@@ -212,10 +212,8 @@ impl RestorePlan {
         if self.rewrite_reason.is_some() || self.replicas() > 1 {
             self.sources.keep_start_time(&mut self.config);
         }
-        self.findings
-            .add_all(topics::RESUMPTION, self.sources.notes());
-        self.findings
-            .add_all(topics::RESUMPTION, self.describe_unshared_positions());
+        self.findings.extend(self.sources.notes().clone());
+        self.findings.extend(self.describe_unshared_positions());
     }
 
     /// Lets the archive be rewritten, because a consumer has changed after the choice of the format.
@@ -241,7 +239,7 @@ impl RestorePlan {
             let known = self.sources.notes().len();
             self.sources.keep_start_time(&mut self.config);
             self.findings
-                .add_all(topics::RESUMPTION, &self.sources.notes()[known..]);
+                .extend(self.sources.notes().iter().skip(known).cloned());
         }
         self.rewrite_reason.get_or_insert(reason);
     }
@@ -251,12 +249,12 @@ impl RestorePlan {
         self.sources.has_index() && self.replicas() > 1
     }
 
-    pub(super) fn describe_unshared_positions(&self) -> Option<String> {
+    pub(super) fn describe_unshared_positions(&self) -> Option<Finding> {
         self.has_sources_on_one_replica().then(|| {
-            String::from(
+            Finding::new(topics::RESUMPTION,
                 "only the leader has the positions of the sources until they copy a message; another leader would \
                  copy removed messages again",
-            )
+            ).with(Detail::SourceRepeat)
         })
     }
 

@@ -23,12 +23,11 @@ use crate::backup::options::RestoreOptions;
 use crate::backup::overrides::eviction_obstacles;
 use crate::backup::stream_backup::StreamBackup;
 use lifeboat_archive::internal::ArchiveFormat;
-use lifeboat_archive::internal::compat::remarks::{findings_of, is_about_redelivery};
 use lifeboat_archive::internal::offline::raise_size_limit;
 use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::StoredAmount;
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::finding::{Findings, topics};
+use lifeboat_model::internal::finding::{Detail, Findings, topics};
 
 /// Opens a backup and plans its restore. The plan contains what prevents the restore: see [`RestorePlan::check`].
 ///
@@ -218,7 +217,8 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
         topics::EVICTING_SETTINGS,
         eviction_obstacles(original, &config, stored),
     );
-    findings.extend(findings_of(&backup.missing, &notes_of(backup)));
+    findings.extend(notes_of(backup));
+    findings.extend(backup.missing.clone());
     let reports = backup.files.saved_consumers.iter();
     let last_sequence = backup.scan.last_sequence;
     findings.add_all(
@@ -238,14 +238,18 @@ pub(super) fn plan_offline(backup: &StreamBackup, options: &RestoreOptions) -> R
 }
 
 /// Returns the notes of a backup. The plan counts repeated deliveries itself, because they also depend on the target.
-fn notes_of(backup: &StreamBackup) -> Vec<String> {
+fn notes_of(backup: &StreamBackup) -> Findings {
     let mut notes = backup.files.notes();
-    notes.extend(backup.files.describe_unsaved_consumers(&backup.scan));
-    notes.retain(|note| !is_about_redelivery(note));
+    notes.add_all(
+        topics::BACKUP_REMARK,
+        backup.files.describe_unsaved_consumers(&backup.scan),
+    );
+    notes.retain(|note| !note.is(Detail::Redelivery));
     if (backup.files.manifest.as_ref()).is_some_and(|manifest| manifest.replaced) {
-        notes.push(String::from(
+        notes.add(
+            topics::BACKUP_REMARK,
             "this backup was created automatically by --if-exists replace",
-        ));
+        );
     }
     notes
 }

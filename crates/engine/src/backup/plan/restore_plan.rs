@@ -15,7 +15,7 @@ use crate::backup::preservation::Removal;
 use lifeboat_archive::internal::offline::SourceResumption;
 use lifeboat_archive::internal::{ArchiveFormat, Consumer};
 use lifeboat_model::internal::config::StreamConfig;
-use lifeboat_model::internal::finding::{Allowances, Findings, Kind, topics};
+use lifeboat_model::internal::finding::{Allowances, Detail, Finding, Findings, Kind, topics};
 use lifeboat_model::internal::{RemovalRules, Sequences};
 
 /// What a restore would do.
@@ -255,12 +255,6 @@ impl RestorePlan {
             .retain(|finding| !provisional.contains(finding));
     }
 
-    pub(super) fn remove_repeated_findings(&mut self) {
-        let mut known = BTreeSet::new();
-        self.findings
-            .retain(|finding| known.insert(finding.text.clone()));
-    }
-
     /// A restore is complete only if all copies are known to follow their upstreams again.
     pub(super) fn add_harm(&mut self, harm: Option<String>) {
         self.has_harm |= harm.is_some();
@@ -269,21 +263,34 @@ impl RestorePlan {
 
     /// Makes the restore incomplete if a source can skip or repeat messages. In a restore test, these stay notes.
     pub(crate) fn report_doubts(&mut self) {
-        let doubts = self.sources.doubts();
-        self.has_harm |= !doubts.is_empty();
-        self.findings
-            .retain(|finding| !doubts.contains(&finding.text));
-        self.findings.add_all(topics::BROKEN_COPY, doubts);
+        let doubts = self.sources.notes_with(Detail::SourceDoubt);
+        if !doubts.is_empty() {
+            self.has_harm = true;
+            self.findings
+                .retain(|finding| !finding.is(Detail::SourceDoubt));
+            self.findings.extend(doubts.under(topics::BROKEN_COPY));
+        }
         self.report_repeats();
     }
 
-    pub(super) fn report_repeats(&mut self) {
-        let mut repeats = self.sources.repeats().to_vec();
+    /// Reports the consequences for the sources again, after the archive was planned anew.
+    pub(super) fn report_sources_again(&mut self) {
+        let is_reported = |finding: &Finding| {
+            finding.is(Detail::SourceDoubt) && finding.topic == topics::BROKEN_COPY
+        };
+        if self.findings.iter().any(is_reported) {
+            self.report_doubts();
+        } else {
+            self.report_repeats();
+        }
+    }
+
+    fn report_repeats(&mut self) {
+        let mut repeats = self.sources.notes_with(Detail::SourceRepeat);
         repeats.extend(self.describe_unshared_positions());
-        self.findings.retain(|finding| {
-            finding.topic != topics::REPEATED_COPIES && !repeats.contains(&finding.text)
-        });
-        self.findings.add_all(topics::REPEATED_COPIES, repeats);
+        self.findings
+            .retain(|finding| !finding.is(Detail::SourceRepeat));
+        self.findings.extend(repeats.under(topics::REPEATED_COPIES));
     }
 
     /// Whether the existing stream copies other upstreams than the backup, or with other settings.

@@ -29,6 +29,7 @@ use lifeboat_archive::internal::offline::{
     AccountFiles, Staging, SystemFiles, mark_replaced, set_saved_config,
 };
 use lifeboat_client::internal::{absolute, option_words};
+use lifeboat_model::internal::finding::Findings;
 
 /// Number of attempts to restore the backup if another client keeps creating the stream.
 const MAX_ATTEMPTS: u32 = 5;
@@ -220,7 +221,7 @@ impl RestoreJob<'_> {
     }
 
     /// Checks that the old stream may be deleted, given what its backup lacks.
-    async fn check_deletion(&self, missing: &[String], chunk_probe: ChunkProbe) -> Result<()> {
+    async fn check_deletion(&self, missing: &Findings, chunk_probe: ChunkProbe) -> Result<()> {
         // The backup can have taken hours.
         self.probe_requests(chunk_probe).await?;
 
@@ -228,7 +229,7 @@ impl RestoreJob<'_> {
             true => self.plan.find_jobs_taken_since(self.connection).await,
             false => Some(format!(
                 "it cannot be backed up completely: {}",
-                missing.join("; ")
+                missing.sentences().join("; ")
             )),
         };
         match obstacle {

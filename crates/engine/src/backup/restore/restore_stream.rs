@@ -24,7 +24,7 @@ use crate::backup::stream_backup::StreamBackup;
 use crate::backup::subject_guard::SubjectGuard;
 use crate::backup::summary::RestoreSummary;
 use lifeboat_client::internal::Connection;
-use lifeboat_model::internal::finding::topics;
+use lifeboat_model::internal::finding::{Detail, Finding, topics};
 
 /// Restores the stream of a backup.
 ///
@@ -266,9 +266,11 @@ fn add_execution(summary: &mut RestoreSummary, execution: Execution, job: &Resto
     );
     summary.replicas = comparison.replicas;
     summary.missing_messages = comparison.missing_messages;
-    summary
-        .findings
-        .add_all(topics::CHANGED_CONSUMER, &comparison.misplaced_consumers);
+    summary.findings.extend(
+        comparison.misplaced_consumers.iter().map(|text| {
+            Finding::new(topics::CHANGED_CONSUMER, text).with(Detail::MisplacedConsumer)
+        }),
+    );
     summary.misplaced_consumers = comparison.misplaced_consumers;
     summary
         .findings

@@ -16,12 +16,10 @@ use super::backup_stream::now;
 use crate::backup::account_progress::AccountProgress;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::options::AccountOptions;
-use lifeboat_archive::internal::compat::remarks::{
-    COUNTS_DIFFER, MAY_BE_CUT_OFF, NOT_LISTED, is_about_listing,
-};
 use lifeboat_archive::internal::offline::{AccountFiles, AccountRecord, BackupFiles, StreamRecord};
 use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Identity;
+use lifeboat_model::internal::finding::{Detail, Finding, topics};
 
 /// Backs up an account to a directory.
 ///
@@ -226,7 +224,7 @@ fn begin_record(
             record.began_at.clone_from(&earlier.began_at);
             // What moved between the saved streams stays missing. Only the counts are compared again.
             record.unexplained.clone_from(&earlier.unexplained);
-            (record.unexplained).retain(|missing| !is_about_listing(missing));
+            (record.unexplained).retain(|missing| !missing.is(Detail::Listing));
             let streams = earlier.streams.iter();
             let saved = streams.filter(|(_, stream)| matches!(stream, StreamRecord::Saved { .. }));
             for (name, stream) in saved {
@@ -267,13 +265,9 @@ pub(super) async fn complete_record(
         overview = fetch_overview(connection).await?.ok();
     }
     if selection.may_lack_names {
-        record.unexplained.push(format!(
-            "{NOT_LISTED} whether the account has further streams"
-        ));
+        record.unexplained.push(doubt_listing("the cluster has no meta leader, so it is unknown whether the account has further streams"));
     } else if selection.may_be_cut_off() && !options.names.has_only_names() {
-        record.unexplained.push(format!(
-            "{MAY_BE_CUT_OFF}, so the account can have further streams; repeat the backup"
-        ));
+        record.unexplained.push(doubt_listing("the server may be cut off from its cluster, so the account can have further streams; repeat the backup"));
     }
     let is_listed = overview.is_some();
     let (counts_after, names) =
@@ -295,10 +289,14 @@ pub(super) async fn complete_record(
     // A stream that was created or deleted during the backup explains one of the differences, but not both.
     let listed = (selection.all.len() as u64, names.len() as u64);
     if record.counts_before.streams > listed.0 && record.counts_after.streams > listed.1 {
-        record.unexplained.push(format!(
-            "{COUNTS_DIFFER} {} streams, but lists only {}",
+        record.unexplained.push(doubt_listing(format!(
+            "the account counts {} streams, but lists only {}",
             record.counts_after.streams, listed.1
-        ));
+        )));
     }
     Ok(())
+}
+
+fn doubt_listing(text: impl Into<String>) -> Finding {
+    Finding::new(topics::INCOMPLETE_BACKUP, text).with(Detail::Listing)
 }

@@ -32,6 +32,7 @@ use lifeboat_archive::internal::offline::{
 use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::Sequences;
 use lifeboat_model::internal::accident::Damage;
+use lifeboat_model::internal::finding::Findings;
 
 /// The number of streams whose leaders are asked about removed messages at the same time.
 const MAX_CONCURRENT: usize = 128;
@@ -60,12 +61,12 @@ pub struct StreamChange {
     pub continuity: Continuity,
     /// Whether the server sent the whole stream.
     pub is_snapshot: bool,
-    /// What the stream had and the backup does not have, in sentences.
-    pub missing: Vec<String>,
+    /// What the stream had and the backup does not have.
+    pub missing: Findings,
     /// What the stream has lost since its earlier backup. If it was replaced, that has no figures.
     pub loss: Loss,
-    /// Additional information, in sentences. It does not make the backup incomplete.
-    pub notes: Vec<String>,
+    /// Additional information. It does not make the backup incomplete.
+    pub notes: Findings,
 }
 
 /// Backs up the streams that differ from their baseline, into an existing directory. It creates no consumer and changes
@@ -298,7 +299,7 @@ fn compare(
         continuity,
         is_snapshot: capture.retained.is_none(),
         missing: backup.missing(),
-        notes: Vec::new(),
+        notes: Findings::default(),
         loss: Loss {
             damages,
             is_copy: capture.info.mirror.is_some() || !capture.info.sources.is_empty(),

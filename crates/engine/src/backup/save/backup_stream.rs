@@ -30,6 +30,7 @@ use lifeboat_archive::internal::offline::{Manifest, Staging};
 use lifeboat_archive::internal::{Archive, ArchiveError};
 use lifeboat_client::internal::{Connection, ConsumerInfo, SnapshotOptions};
 use lifeboat_model::internal::count;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// Backs up a stream to a new directory.
 ///
@@ -60,7 +61,7 @@ pub fn back_up_replaced<'a>(
     connection: &'a Connection,
     stream: &'a str,
     target: &'a Path,
-) -> BoxFuture<'a, Result<Vec<String>>> {
+) -> BoxFuture<'a, Result<Findings>> {
     Box::pin(async move {
         let (connection, options) = (&connection.for_backup(), BackupOptions::default());
         let pending =
@@ -72,7 +73,7 @@ pub fn back_up_replaced<'a>(
         Ok(if missing.len() > harmless {
             missing
         } else {
-            Vec::new()
+            Findings::default()
         })
     })
 }
@@ -201,9 +202,7 @@ async fn attempt(
         if retry.repeats_after_edit() {
             return Ok(None);
         }
-        remarks.missing.push(String::from(
-            "it was edited during each attempt, so its messages may not fit the saved configuration",
-        ));
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, "it was edited during each attempt, so its messages may not fit the saved configuration");
     }
     let has_consumers = !retry.options.snapshot.no_consumers;
     let finished = finish(
@@ -230,13 +229,11 @@ pub(super) async fn finish(
 ) -> Result<PendingBackup> {
     let stream = &before.info.name().to_owned();
     if connection.may_be_deposed(&before.info).await {
-        remarks.missing.push(String::from(
-            "its leader had lost most of its followers, so another one may have acknowledged later messages",
-        ));
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, "its leader had lost most of its followers, so another one may have acknowledged later messages");
     }
     let is_unfinished_restore = has_marker(&before.info.config);
     if is_unfinished_restore {
-        remarks.missing.push(String::from(UNFINISHED));
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, UNFINISHED);
     }
     let gaps = if !has_consumers {
         ConsumerGaps::default()
@@ -256,7 +253,7 @@ pub(super) async fn finish(
             names = current.unwrap_or(names);
         }
         if before.unnamed_consumers > 0 {
-            remarks.missing.push(format!(
+            remarks.missing.add(topics::INCOMPLETE_BACKUP, format!(
                 "it has {} that could not be listed, because the cluster has no meta leader, or a leaf connection is too small for their names",
                 count(before.unnamed_consumers as u64, "consumer")
             ));
@@ -279,7 +276,13 @@ pub(super) async fn finish(
         origin: before.origin.clone(),
         ..Manifest::default()
     };
-    manifest.notes = Some([manifest.describe(), remarks.notes].concat());
+    manifest.notes = Some(
+        manifest
+            .describe()
+            .into_iter()
+            .chain(remarks.notes)
+            .collect(),
+    );
     let sealing = run_blocking(move || {
         seal(&staging, &received, &gaps.saved, manifest)?;
         let mut pending = PendingBackup::new(staging, received.scan);

@@ -12,12 +12,12 @@ use super::repair::Repair;
 use crate::backup::blocking::run_blocking;
 use crate::backup::error::{BackupError, Result};
 use crate::backup::summary::BackupSummary;
-use lifeboat_archive::internal::compat::remarks::is_about_redelivery;
 use lifeboat_archive::internal::offline::{
     BackupFiles, Manifest, SavedConsumer, Staging, assess_scan, describe_repeated_deliveries,
 };
 use lifeboat_archive::internal::{Archive, BackupLayout, Level, MANIFEST_FILE, Scan};
 use lifeboat_client::internal::{StreamState, is_lasting};
+use lifeboat_model::internal::finding::Detail;
 
 /// Gives the archive its name, and writes the consumers beside it, `backup.json` and the manifest. The fields and notes of
 /// the manifest that describe these files are set here.
@@ -29,7 +29,7 @@ pub(super) fn seal(
 ) -> Result<()> {
     let mut saved_consumers_sha256 = None;
     let mut notes = manifest.notes.unwrap_or_default();
-    notes.retain(|note| !is_about_redelivery(note));
+    notes.retain(|note| !note.is(Detail::Redelivery));
     // The archive has the exact states of all other consumers.
     if !saved.is_empty() {
         saved_consumers_sha256 = Some(SavedConsumer::write_all(saved, staging)?);
@@ -142,11 +142,8 @@ impl SealedBackup {
         let mut manifest = require_manifest(&self.files)?.clone();
         manifest.missing.extend(remarks.missing);
         let mut notes = self.files.notes();
-        for note in remarks.notes {
-            if !notes.contains(&note) {
-                notes.push(note);
-            }
-        }
+        notes.extend(remarks.notes);
+        notes.remove_repeats();
         self.files.source_positions()?.write(&staging)?;
         let saved = self.files.saved_consumers.clone();
         manifest.notes = Some(notes);

@@ -21,7 +21,9 @@ fn finding_of(obstacle: &Obstacle, survey: &Survey) -> Finding {
         Obstacle::WriteError { stream, .. } => {
             Finding::rated(severity, topics::WRITE_FAILED, detail).of_stream(&stream.name)
         }
-        _ => Finding::rated(severity, topics::STORAGE_FULL, detail),
+        Obstacle::ServerLimit { .. } | Obstacle::AccountLimit { .. } => {
+            Finding::rated(severity, topics::STORAGE_FULL, detail)
+        }
     };
     finding.on_node(obstacle.node().map(String::as_str))
 }

@@ -154,7 +154,7 @@ async def no_data_reaches_another_account(path: Path) -> None:
         record = path / "b/lifeboat-system.json"
         record.write_text(record.read_text().replace('"shop": {', '"shoq": {'))
         (await servers.run(restore)).expect(13, "SHA-256")
-        record.write_text('{"version": 2}')
+        record.write_text('{"version": 3}')
         (await servers.run(restore)).expect(16)
 
 

@@ -177,7 +177,7 @@ impl RestorePlan {
                     self.remove_provisional();
                     self.add_provisional(forecast.findings);
                     self.show_removal(forecast.removal);
-                    return self.remove_repeated_findings();
+                    return self.findings.remove_repeats();
                 }
                 Err(BackupError::NotRestorable { reasons, .. }) => {
                     return self.findings.add(topics::NOT_RESTORABLE, reasons);
@@ -262,7 +262,7 @@ impl RestorePlan {
         plan.newer.withdrawn = realignment.withdrawn;
         check_message_size(connection, &backup, &mut plan).await?;
         plan.check()?;
-        plan.remove_repeated_findings();
+        plan.findings.remove_repeats();
         Ok(Some(MergedRestore { backup, plan }))
     }
 
@@ -283,7 +283,7 @@ impl RestorePlan {
         plan.rewrite_because(MERGED);
         // The merge leaves expired messages out.
         plan.expired = 0;
-        plan.report_repeats();
+        plan.report_sources_again();
 
         let is_live = |name: &str| !reports.iter().all(|report| report.has_returned(name));
         let moved = merged

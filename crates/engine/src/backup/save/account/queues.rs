@@ -52,7 +52,10 @@ impl JointRun<'_, '_> {
         }
         for (run, names) in self.runs.iter_mut().zip(unread) {
             if !names.is_empty() && !run.options.stream.accepts_jobs_in_transit {
-                run.report(describe_unread_jobs(&names.join(", ")));
+                run.summary
+                    .record
+                    .unexplained
+                    .push(describe_unread_jobs(&names.join(", ")));
             }
         }
         Ok(())

@@ -18,6 +18,7 @@ use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
 use lifeboat_archive::internal::offline::{AccountRecord, BackupFiles, Manifest, StreamRecord};
 use lifeboat_client::internal::Connection;
+use lifeboat_model::internal::finding::{Findings, topics};
 
 /// The number of streams whose changes a continuous backup reads at the same time, so that slow ones leave room.
 const PARALLEL_CHANGES: usize = 32;
@@ -187,7 +188,10 @@ impl AccountRun<'_> {
 
     /// Records that the backup lacks something that is not part of a single stream.
     pub(crate) fn report(&mut self, missing: String) {
-        self.summary.record.unexplained.push(missing);
+        self.summary
+            .record
+            .unexplained
+            .add(topics::INCOMPLETE_BACKUP, missing);
     }
 }
 
@@ -220,7 +224,10 @@ fn record_outcome(
         }
         Ok(Outcome::Unchanged) => {
             progress.kept(&name);
-            streams.insert(name, StreamRecord::saved(&Manifest::default(), Vec::new()));
+            streams.insert(
+                name,
+                StreamRecord::saved(&Manifest::default(), Findings::default()),
+            );
         }
         Err(error) if error.is_stream_not_found() => {
             if !has_earlier {
@@ -232,7 +239,10 @@ fn record_outcome(
             match streams.get_mut(&name) {
                 // The application has created the stream again. Its earlier backup can still be restored.
                 Some(StreamRecord::Saved { missing, .. }) if has_earlier => {
-                    missing.push(format!("the current stream was not saved: {error}"));
+                    missing.add(
+                        topics::INCOMPLETE_BACKUP,
+                        format!("the current stream was not saved: {error}"),
+                    );
                 }
                 Some(_) | None => {
                     let reason = error.to_string();

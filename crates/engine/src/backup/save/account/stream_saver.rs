@@ -17,6 +17,7 @@ use crate::backup::slots::Slots;
 use crate::backup::summary::BackupSummary;
 use lifeboat_archive::internal::offline::{BackupFiles, Manifest};
 use lifeboat_client::internal::{Connection, StreamInfo};
+use lifeboat_model::internal::finding::Findings;
 
 /// The number of streams that wait for the disk while the next ones are read. File systems combine their syncs. Each keeps
 /// its files open.
@@ -25,7 +26,7 @@ pub(super) const PARALLEL_COMMITS: usize = 12;
 pub(super) enum Outcome {
     Saved(Box<BackupSummary>),
     /// An earlier run had backed up the stream. Contains the manifest and what the backup lacks.
-    Kept(Box<Manifest>, Vec<String>),
+    Kept(Box<Manifest>, Findings),
     /// The stream equals its baseline.
     Unchanged,
 }

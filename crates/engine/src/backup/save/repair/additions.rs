@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::backup::error::{BackupError, Result};
 use lifeboat_archive::internal::{ArchiveError, Message, Supplement};
 use lifeboat_client::internal::{Connection, KnownSizes, Lookup, ReadAhead, RequestError};
+use lifeboat_model::internal::finding::{Finding, Findings, topics};
 use lifeboat_model::internal::{Sequences, StoredMessage};
 
 /// The number of missing parts that are named.
@@ -88,9 +89,12 @@ impl Saved {
         ));
     }
 
-    pub(super) fn missing(&self) -> Vec<String> {
+    pub(super) fn missing(&self) -> Findings {
         let more = (self.unnamed > 0).then(|| format!("{} more parts are missing", self.unnamed));
-        self.missing.iter().cloned().chain(more).collect()
+        let texts = self.missing.iter().cloned().chain(more);
+        texts
+            .map(|text| Finding::new(topics::INCOMPLETE_BACKUP, text))
+            .collect()
     }
 }
 

@@ -13,6 +13,7 @@ use lifeboat_archive::internal::offline::SaveReason;
 use lifeboat_archive::internal::{ArchiveFormat, Consumer, Scan};
 use lifeboat_client::internal::{Connection, ConsumerInfo};
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{SubjectPattern, filter_subjects};
 
 /// Writes the archive again if a consumer has to change. Consumers that are left out are also removed from `before`.
@@ -84,8 +85,8 @@ fn find_rejected(
         );
         match info.delivered.consumer {
             // Its client got an error, and has not used it.
-            0 => remarks.notes.push(text),
-            _ => remarks.missing.push(text),
+            0 => remarks.notes.add(topics::BACKUP_REMARK, text),
+            _ => remarks.missing.add(topics::INCOMPLETE_BACKUP, text),
         }
         rejected.push(info.name.clone());
     }

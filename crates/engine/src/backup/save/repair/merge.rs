@@ -20,6 +20,7 @@ use lifeboat_archive::internal::{
     Archive, Consumer, Message, MessageTotals, Scan, VisitResult, VisitStop,
 };
 use lifeboat_model::internal::config::StreamConfig;
+use lifeboat_model::internal::finding::{Findings, topics};
 use lifeboat_model::internal::{RemovalRules, Sequences, count};
 
 /// An archive, and the changes that complete it.
@@ -33,7 +34,6 @@ pub(crate) struct Repair<'a> {
     /// The last sequence of the result.
     pub(super) last_sequence: u64,
     pub(super) consumers: Vec<Consumer>,
-    pub(super) notes: Vec<String>,
     pub(super) has_unread_jobs: bool,
     /// An index that has every kept message, except those that were added since.
     pub(super) index: Option<SubjectIndex>,
@@ -49,7 +49,6 @@ impl<'a> Repair<'a> {
             kept: received.scan.live.clone(),
             last_sequence: received.scan.last_sequence,
             consumers: received.scan.consumers.clone(),
-            notes: Vec::new(),
             has_unread_jobs: false,
             index: None,
         })
@@ -170,14 +169,15 @@ impl<'a> Repair<'a> {
         Box::pin(self.additions.report_unreadable()).await?;
         let original = &self.received.scan;
         let added = (&self.kept & &self.additions.saved.sequences).len();
+        let mut notes = Findings::default();
         if added > 0 {
             let note =
                 "the snapshot was completed with messages that were published during the backup";
-            self.notes.insert(0, String::from(note));
+            notes.add(topics::BACKUP_REMARK, note);
         }
         let remarks = Remarks {
             missing: self.additions.saved.missing(),
-            notes: std::mem::take(&mut self.notes),
+            notes,
             has_unread_jobs: self.has_unread_jobs,
         };
         if self.kept == original.live

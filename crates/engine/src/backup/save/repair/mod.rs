@@ -30,6 +30,7 @@ use lifeboat_archive::internal::ArchiveFormat;
 use lifeboat_client::internal::Connection;
 use lifeboat_model::internal::RemovalRules;
 use lifeboat_model::internal::config::allows_batches;
+use lifeboat_model::internal::finding::{Findings, topics};
 use tail::SnapshotStart;
 
 pub(super) use additions::Additions;
@@ -42,9 +43,9 @@ pub(super) use tail::{Tail, describe_unread_jobs, follow_together};
 /// What a repair adds to the manifest.
 #[derive(Debug, Default)]
 pub(super) struct Remarks {
-    /// What could not be saved, in sentences.
-    pub(super) missing: Vec<String>,
-    pub(super) notes: Vec<String>,
+    /// What could not be saved.
+    pub(super) missing: Findings,
+    pub(super) notes: Findings,
     /// Whether the stream is a queue whose jobs were never all read.
     pub(super) has_unread_jobs: bool,
 }
@@ -85,12 +86,11 @@ pub(super) async fn repair(
     };
     if let Err(error) = complete(&mut repair, start, method).await {
         let remedy = error.remedy_of_barred_read().ok_or(error)?;
-        return Ok(Remarks {
-            missing: vec![format!(
+        let mut remarks = Remarks::default();
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, format!(
                 "messages were replaced during the backup, and their successors could not be read; {remedy}"
-            )],
-            ..Remarks::default()
-        });
+            ));
+        return Ok(remarks);
     }
     let (repaired, remarks) = repair.write(directory).await?;
     check_identity(connection, before).await?;

@@ -17,9 +17,9 @@ use super::additions::Additions;
 use super::glance::{Queue, glance};
 use super::merge::Repair;
 use crate::backup::error::{BackupError, Result};
-use lifeboat_archive::internal::compat::remarks::JOBS_IN_TRANSIT;
 use lifeboat_client::internal::{ConsumerInfo, KnownSequences, SequenceListing};
 use lifeboat_model::internal::Sequences;
+use lifeboat_model::internal::finding::{Finding, topics};
 
 /// The number of lists that queues keep if they are followed together. They share the instant of the middle one.
 const WINDOW: usize = 3;
@@ -348,9 +348,10 @@ impl Repair<'_> {
 }
 
 /// `queues` is a phrase such as "JOBS, RETRIES".
-pub(crate) fn describe_unread_jobs(queues: &str) -> String {
-    format!(
-        "the jobs of {queues} were finished faster than they could be read, so {JOBS_IN_TRANSIT}; pause the workers, or back up \
-         closer to the servers. If no worker publishes to a queue, back up with --allow jobs-in-transit"
-    )
+pub(crate) fn describe_unread_jobs(queues: &str) -> Finding {
+    let text = format!(
+        "the jobs of {queues} were finished faster than they could be read, so a job that workers kept passing on can be missing; \
+         pause the workers, or back up closer to the servers. If no worker publishes to a queue, back up with --allow jobs-in-transit"
+    );
+    Finding::new(topics::JOBS_IN_TRANSIT, text)
 }
