@@ -74,7 +74,8 @@ impl BackupFiles {
         let rules = self.config().map(RemovalRules::of);
         let has_keys = rules.is_some_and(|rules| rules.limits.per_subject.is_some());
         if manifest.removed_meanwhile > 0 && has_keys {
-            notes.add(topics::BACKUP_REMARK, "an earlier release made this backup: keys and subjects that were updated meanwhile can be missing");
+            let text = "an earlier release made this backup: keys and subjects that were updated meanwhile can be missing";
+            notes.add(topics::BACKUP_REMARK, text);
         }
         notes
     }
@@ -94,7 +95,8 @@ impl Manifest {
             );
         }
         if self.method == BackupMethod::Messages {
-            notes.add(topics::BACKUP_REMARK, "messages were read one by one, because the server creates no snapshots of memory streams");
+            let text = "messages were read one by one, because the server creates no snapshots of memory streams";
+            notes.add(topics::BACKUP_REMARK, text);
         }
         notes
     }
@@ -105,7 +107,8 @@ impl Manifest {
 pub fn read_notes(path: &Path) -> Findings {
     let mut notes = read_stored_notes(path);
     notes.extend(find_backup_of_drill(path).map(|_| {
-        Finding::new(topics::BACKUP_REMARK, "this is a backup of a drill's cluster; a restore on other servers needs --allow-drill-backup")
+        let text = "this is a backup of a drill's cluster; a restore on other servers needs --allow-drill-backup";
+        Finding::new(topics::BACKUP_REMARK, text)
     }));
     notes
 }

@@ -136,10 +136,11 @@ impl SystemPoint {
             entry.login = entry.login.take().or_else(|| earlier.login.clone());
             if entry.jwt.is_some() && entry.jwt_issued_at < earlier.jwt_issued_at {
                 entry.jwt = None;
-                self.record.notes.add(topics::BACKUP_REMARK, format!(
+                let text = format!(
                     "the servers have an older JWT of account {} than an earlier point, which is kept; run `lifeboat triage`",
                     entry.name
-                ));
+                );
+                self.record.notes.add(topics::BACKUP_REMARK, text);
             }
             if entry.jwt.is_none() {
                 (entry.jwt, entry.jwt_issued_at) = (earlier.jwt.clone(), earlier.jwt_issued_at);

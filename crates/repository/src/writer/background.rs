@@ -158,7 +158,8 @@ impl Background {
             // One late round can be the death of a leader, for which a job would only wait too.
             let is_repeated = std::mem::take(&mut one.quick_rounds) == 1;
             if let Some(change) = changes.streams.get_mut(&stream) {
-                change.notes.add(topics::POINT_NOTE, "it is slow in every round, and the other streams wait for it; give it a repository of its own");
+                let text = "it is slow in every round, and the other streams wait for it; give it a repository of its own";
+                change.notes.add(topics::POINT_NOTE, text);
             } else if !limits.awaited.contains(&stream) && (excess == Excess::Size || is_repeated) {
                 one.phase = Phase::Queued(excess);
             }

@@ -196,9 +196,10 @@ fn add_plan(report: &mut SalvagedStream, plan: &Plan) {
     (report.deleted, report.possibly_revived) = (plan.deleted, plan.possibly_revived);
     if plan.deleted > 0 {
         let messages = count(plan.deleted, "message");
-        report.add(topics::SALVAGE_REMARK, format!(
+        let text = format!(
             "another source proves the deletion of {messages}; to keep those, salvage without it"
-        ));
+        );
+        report.add(topics::SALVAGE_REMARK, text);
     }
     if plan.possibly_revived > 0 {
         let messages = count(plan.possibly_revived, "saved message");

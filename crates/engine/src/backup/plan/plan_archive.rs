@@ -82,9 +82,10 @@ impl RestorePlan {
             ),
         };
         if is_requested {
-            self.findings.add(topics::NOT_RESTORABLE, format!(
+            let text = format!(
                 "servers up to 2.14 restore a memory stream without its messages, and {target}; use --set storage=file"
-            ));
+            );
+            self.findings.add(topics::NOT_RESTORABLE, text);
             return;
         }
         self.config
@@ -251,10 +252,9 @@ impl RestorePlan {
 
     pub(super) fn describe_unshared_positions(&self) -> Option<Finding> {
         self.has_sources_on_one_replica().then(|| {
-            Finding::new(topics::RESUMPTION,
-                "only the leader has the positions of the sources until they copy a message; another leader would \
-                 copy removed messages again",
-            ).with(Detail::SourceRepeat)
+            let text = "only the leader has the positions of the sources until they copy a message; another leader would \
+                 copy removed messages again";
+            Finding::new(topics::RESUMPTION, text).with(Detail::SourceRepeat)
         })
     }
 

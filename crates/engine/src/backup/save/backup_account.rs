@@ -265,9 +265,11 @@ pub(super) async fn complete_record(
         overview = fetch_overview(connection).await?.ok();
     }
     if selection.may_lack_names {
-        record.unexplained.push(doubt_listing("the cluster has no meta leader, so it is unknown whether the account has further streams"));
+        let text = "the cluster has no meta leader, so it is unknown whether the account has further streams";
+        record.unexplained.push(doubt_listing(text));
     } else if selection.may_be_cut_off() && !options.names.has_only_names() {
-        record.unexplained.push(doubt_listing("the server may be cut off from its cluster, so the account can have further streams; repeat the backup"));
+        let text = "the server may be cut off from its cluster, so the account can have further streams; repeat the backup";
+        record.unexplained.push(doubt_listing(text));
     }
     let is_listed = overview.is_some();
     let (counts_after, names) =

@@ -202,7 +202,8 @@ async fn attempt(
         if retry.repeats_after_edit() {
             return Ok(None);
         }
-        remarks.missing.add(topics::INCOMPLETE_BACKUP, "it was edited during each attempt, so its messages may not fit the saved configuration");
+        let text = "it was edited during each attempt, so its messages may not fit the saved configuration";
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, text);
     }
     let has_consumers = !retry.options.snapshot.no_consumers;
     let finished = finish(
@@ -229,7 +230,8 @@ pub(super) async fn finish(
 ) -> Result<PendingBackup> {
     let stream = &before.info.name().to_owned();
     if connection.may_be_deposed(&before.info).await {
-        remarks.missing.add(topics::INCOMPLETE_BACKUP, "its leader had lost most of its followers, so another one may have acknowledged later messages");
+        let text = "its leader had lost most of its followers, so another one may have acknowledged later messages";
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, text);
     }
     let is_unfinished_restore = has_marker(&before.info.config);
     if is_unfinished_restore {
@@ -253,10 +255,11 @@ pub(super) async fn finish(
             names = current.unwrap_or(names);
         }
         if before.unnamed_consumers > 0 {
-            remarks.missing.add(topics::INCOMPLETE_BACKUP, format!(
+            let text = format!(
                 "it has {} that could not be listed, because the cluster has no meta leader, or a leaf connection is too small for their names",
                 count(before.unnamed_consumers as u64, "consumer")
-            ));
+            );
+            remarks.missing.add(topics::INCOMPLETE_BACKUP, text);
         }
         find_consumer_gaps(before, &names, &received.scan)
     };

@@ -186,9 +186,10 @@ impl RestorePlan {
             }
         };
         let mut forecast = Findings::default();
-        forecast.add(topics::MERGE, format!(
-                "it keeps the messages and consumers of the existing stream; only the restore shows how much of the backup fits beside them, because {reason}"
-            ));
+        let text = format!(
+            "it keeps the messages and consumers of the existing stream; only the restore shows how much of the backup fits beside them, because {reason}"
+        );
+        forecast.add(topics::MERGE, text);
         self.add_provisional(forecast);
     }
 

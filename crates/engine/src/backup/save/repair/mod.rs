@@ -87,9 +87,10 @@ pub(super) async fn repair(
     if let Err(error) = complete(&mut repair, start, method).await {
         let remedy = error.remedy_of_barred_read().ok_or(error)?;
         let mut remarks = Remarks::default();
-        remarks.missing.add(topics::INCOMPLETE_BACKUP, format!(
-                "messages were replaced during the backup, and their successors could not be read; {remedy}"
-            ));
+        let text = format!(
+            "messages were replaced during the backup, and their successors could not be read; {remedy}"
+        );
+        remarks.missing.add(topics::INCOMPLETE_BACKUP, text);
         return Ok(remarks);
     }
     let (repaired, remarks) = repair.write(directory).await?;
