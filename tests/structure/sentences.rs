@@ -24,6 +24,7 @@ const FOREIGN_TEXTS: &[&str] = &[
     "crates/drill/src/environment/observation/hangs.rs",
     "crates/drill/src/traffic/",
     "crates/client/src/error.rs",
+    "crates/compare/src/session/streams.rs",
     "crates/client/src/transport/violations.rs",
     "crates/engine/src/survey/health.rs",
     "crates/triage/src/diagnose/unstarted.rs",

@@ -21,6 +21,11 @@ const STAYS_OPEN: &str = "stays_open";
 /// After the last stream of an account is deleted, a server removes two parent directories in the background. Each removal
 /// can fail the creation of the next stream with this error.
 const STORE_NOT_CREATED: u32 = 10049;
+/// A new meta leader takes a server for offline until it has its statistics, and then rejects a replicated stream with this error.
+const NO_SUITABLE_PEERS: u32 = 10005;
+/// Servers send their statistics every few seconds after their start.
+const STATISTICS_WITHIN: Duration = Duration::from_secs(15);
+const PLACEMENT_PAUSE: Duration = Duration::from_millis(100);
 const CREATE_ATTEMPTS: usize = 3;
 
 pub(super) struct Batch {
@@ -37,14 +42,28 @@ impl Session {
         );
 
         for _ in 0..CREATE_ATTEMPTS {
-            self.answer = Answer::default();
-            self.put_stream("CREATE", config.clone(), fields.clone())
-                .await?;
+            self.create_on_online_peers(&config, &fields).await?;
             if self.answer.error() != Some(&json!(STORE_NOT_CREATED)) {
                 break;
             }
         }
         Ok(())
+    }
+
+    async fn create_on_online_peers(&mut self, config: &Fields, fields: &Fields) -> io::Result<()> {
+        let started = Instant::now();
+        loop {
+            self.answer = Answer::default();
+            self.put_stream("CREATE", config.clone(), fields.clone())
+                .await?;
+
+            let is_peer_offline = self.answer.error() == Some(&json!(NO_SUITABLE_PEERS))
+                && self.answer.remark.contains("peer offline");
+            if !is_peer_offline || started.elapsed() > STATISTICS_WITHIN {
+                return Ok(());
+            }
+            pause_for(PLACEMENT_PAUSE).await;
+        }
     }
 
     pub(super) async fn put_stream(
