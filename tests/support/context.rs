@@ -463,8 +463,8 @@ impl TestContext {
             manifest.server.as_ref(),
             Some(&self.cluster.binary().version)
         );
+        assert_eq!(manifest.notes.as_ref(), Some(&summary.notes));
         let mut expected = serde_json::to_value(manifest).unwrap();
-        expected["notes"] = json!(summary.notes);
         expected["start_sequence"] = json!(info.state.last_seq);
         let written = read_json(&layout.manifest());
         assert_eq!(
