@@ -317,7 +317,7 @@ pub(super) fn withdraw_subjects(config: &mut Map<String, Value>, stream: &str) {
     set_metadata(config, KEY, &subjects.unwrap_or_default().to_string());
 }
 
-/// Reverts [`withdraw_subjects`], and the withdrawal of sources that can follow it.
+/// Reverts `withdraw_subjects`, and the withdrawal of sources that can follow it.
 pub fn restore_subjects(config: &mut Map<String, Value>) {
     let subjects = withdrawn_subjects(&Value::Object(config.clone()));
     if let Some(subjects) = subjects {

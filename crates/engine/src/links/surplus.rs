@@ -35,7 +35,7 @@ pub fn is_set_back_by_server(survey: &Survey, stream: &SeenStream) -> bool {
     servers.any(|server| can_be_set_back(&stream.info, server.version().as_ref()))
 }
 
-/// Returns the mirrors of a system that [can hide a surplus](can_hide_surplus).
+/// Returns the mirrors of a system that can hide a surplus.
 pub fn find_countable(survey: &Survey) -> impl Iterator<Item = (&StreamKey, &StreamInfo)> {
     let countable = (survey.streams.iter())
         .filter(|(_, one)| can_hide_surplus(&one.info) && is_set_back_by_server(survey, one));
@@ -93,7 +93,7 @@ pub(super) async fn find_surplus(
     }
 }
 
-/// Like [`find_surplus`], with only the login of the stream's own account.
+/// Like `find_surplus`, with only the login of the stream's own account.
 pub async fn count_own_surplus(
     login: &Connection,
     info: &StreamInfo,
