@@ -109,13 +109,15 @@ fn is_portable(letter: char) -> bool {
 }
 
 impl SystemRecord {
+    /// Returns the finding about something that the backup lacks of an account.
+    pub fn describe_lack(account: &str, text: String) -> Finding {
+        Finding::new(topics::INCOMPLETE_BACKUP, text).of_account(account)
+    }
+
     /// Returns the finding about streams of an account that the backup lacks. `predicate` follows the account's name.
     pub fn describe_lacking_streams(account: &str, predicate: impl fmt::Display) -> Finding {
-        let lack = Finding::new(
-            topics::INCOMPLETE_BACKUP,
-            format!("account {account} {predicate}"),
-        );
-        lack.of_account(account).with(Detail::AccountStreams)
+        let text = format!("account {account} {predicate}");
+        Self::describe_lack(account, text).with(Detail::AccountStreams)
     }
 
     /// Removes what it lacks of the streams of the accounts that `is_left_out` selects by their ids and entries.

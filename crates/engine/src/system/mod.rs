@@ -19,6 +19,7 @@
 
 mod backup;
 mod homes;
+mod jwt_reading;
 mod jwts;
 
 mod links;

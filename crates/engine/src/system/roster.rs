@@ -7,16 +7,15 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 
 use super::homes::find_homes;
+use super::jwt_reading::read_jwts;
 use super::logins::{Logins, Sessions};
 use super::options::SystemOptions;
 use crate::backup::{AccountOptions, BackupError, Result, for_each_account, now};
 use crate::copies::{StreamKey, UpstreamName};
-use crate::survey::{
-    Health, Imports, Resolver, SeenStream, Survey, SystemConnection, unique_names,
-};
+use crate::survey::{Health, Imports, SeenStream, Survey, SystemConnection, unique_names};
 use lifeboat_archive::internal::offline::{AccountEntry, SystemRecord};
-use lifeboat_client::internal::{Connection, Exporter, Jwt, Membership, RequestError};
-use lifeboat_model::internal::finding::{Finding, Findings, topics};
+use lifeboat_client::internal::{Connection, Exporter, Membership, RequestError};
+use lifeboat_model::internal::finding::topics;
 use lifeboat_model::internal::{NameFilter, count};
 
 /// The time for listing the streams of all accounts.
@@ -146,7 +145,7 @@ impl Roster {
             .named_accounts()
             .filter(|(id, _)| !names.contains_key(*id));
         record.missing.extend(unknown.map(|(id, label)| {
-            lack_of_account(
+            SystemRecord::describe_lack(
                 id,
                 format!("the servers do not know account {id} of {label}"),
             )
@@ -226,7 +225,7 @@ impl Roster {
         };
         for account @ RosterAccount { id, name, .. } in &self.accounts {
             if let Some(error) = imports.failures.get(id) {
-                self.record.missing.push(lack_of_account(
+                self.record.missing.push(SystemRecord::describe_lack(
                     name,
                     format!(
                         "the copies of account {name} can be ahead of their upstreams: {error}"
@@ -252,10 +251,6 @@ impl Roster {
             }
         }
     }
-}
-
-fn lack_of_account(account: &str, text: String) -> Finding {
-    Finding::new(topics::INCOMPLETE_BACKUP, text).of_account(account)
 }
 
 fn begin_record(
@@ -322,58 +317,6 @@ fn describe_unsaved(
         "{content}, and was not saved: {}",
         sessions.describe_lack(id)
     ))
-}
-
-async fn read_jwts(
-    system: &SystemConnection,
-    survey: &Survey,
-    options: &SystemOptions,
-    missing: &mut Findings,
-) -> BTreeMap<String, Jwt> {
-    let mut jwts = BTreeMap::new();
-    let resolver = Resolver::open(system, system.connection.request_timeout()).await;
-    let resolver = resolver.map_err(|error| {
-        missing.add(
-            topics::INCOMPLETE_BACKUP,
-            format!("the JWTs of the accounts were not saved: {error}"),
-        )
-    });
-    let Ok(Some(resolver)) = resolver else {
-        return jwts;
-    };
-    if !resolver.can_store() && !options.accepts_unlisted_jwts {
-        missing.add(
-            topics::UNLISTED_JWTS,
-            "no resolver lists its accounts, so only the JWTs of loaded accounts were saved; if you keep all JWTs elsewhere, back up with --allow unlisted-jwts",
-        );
-    }
-    let ids = BTreeSet::from_iter(
-        resolver
-            .accounts
-            .iter()
-            .chain(survey.accounts.keys())
-            .cloned(),
-    );
-    let found = for_each_account(ids.iter().map(|id| resolver.newest(id))).await;
-    for (id, jwt) in ids.into_iter().zip(found) {
-        let name = survey.accounts.get(&id).unwrap_or(&id);
-        match jwt {
-            Ok(Some(jwt)) => drop(jwts.insert(id, jwt)),
-            Ok(None) if survey.streams_of(&id).next().is_none() => {}
-            // The backup has all that the servers have of this account, so the lack is one of the system.
-            Ok(None) => missing.add(
-                topics::INCOMPLETE_BACKUP,
-                format!(
-                    "no resolver has the JWT of account {name}; push it before a server restarts"
-                ),
-            ),
-            Err(error) => missing.push(lack_of_account(
-                name,
-                format!("the JWT of account {name} was not saved: {error}"),
-            )),
-        }
-    }
-    jwts
 }
 
 /// Logs in to those of the wanted accounts that have JetStream.
