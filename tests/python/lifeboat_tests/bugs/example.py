@@ -50,6 +50,8 @@ def prepare_compose(directory: Path) -> Iterator[dict[str, str]]:
     """The image is empty, and the container gets the Python of these tests."""
     name = f"lifeboat-test-{uuid.uuid4().hex}"
     roots = {"/usr", "/lib", "/lib64", "/etc/passwd", sys.prefix, sys.base_prefix}
+    # The environment reaches its Python through a link in this directory.
+    roots.add(str(ROOT / "target/tools/bin"))
     worker = {
         "command": [sys.executable, "/billing/billing_worker.py"],
         "volumes": [f"{root}:{root}:ro" for root in roots if Path(root).exists()],
