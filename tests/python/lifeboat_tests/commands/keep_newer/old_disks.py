@@ -4,6 +4,7 @@ import shutil
 from pathlib import Path
 
 from lifeboat_tests.commands.marks import slow
+from lifeboat_tests.support.buckets import contents
 from lifeboat_tests.support.plain import Plain
 from lifeboat_tests.support.servers import Servers
 
@@ -54,7 +55,7 @@ async def outdated_values_of_an_old_disk_are_not_missed(path: Path) -> None:
         await carts.put("d", b"later")
 
         await servers.expect(0, f"restore stream b/KV_carts {KEEP_NEWER}")
-        values = {key: (await carts.get(key)).value for key in await carts.keys()}
+        values = await contents(shop.client.jetstream(), "carts")
         assert values == {"a": b"new", "c": b"old", "d": b"later"}
 
 

@@ -7,11 +7,11 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from nats.js.api import ObjectMeta, ObjectMetaOptions
-from nats.js.kv import KeyValue
 
 from lifeboat_tests.advice.fixtures import SHOP, shop_servers, start, update
 from lifeboat_tests.commands.keep_newer.messages import KEEP, VERSIONS
 from lifeboat_tests.commands.marks import slow
+from lifeboat_tests.support.buckets import contents
 from lifeboat_tests.support.link import add_distant_context
 from lifeboat_tests.support.plain import Plain, until
 
@@ -20,10 +20,6 @@ CHUNK = 128 << 10
 
 def now() -> str:
     return datetime.now(UTC).isoformat()
-
-
-async def contents(bucket: KeyValue) -> dict[str, bytes | None]:
-    return {key: (await bucket.get(key)).value for key in await bucket.keys()}
 
 
 async def objects(shop: Plain) -> dict[str, bytes | None]:
@@ -56,10 +52,10 @@ async def deleted_keys_return_and_written_ones_stay(path: Path) -> None:
             await servers.expect(0, restore, counts)
             await servers.expect(0, restore, "0 keys brought back, 3 unchanged")
             saved = {f"carts.{name}": b"saved" for name in "abcd"}
-            assert await contents(bucket) == saved | {"carts.c": b"later"}
+            assert await contents(js, "shop") == saved | {"carts.c": b"later"}
 
             await servers.expect(0, f"{restore} --overwrite --keep-old old")
-            assert await contents(bucket) == saved
+            assert await contents(js, "shop") == saved
             await servers.expect(0, "cat old", "later")
             await servers.expect(12, f"restore keys b 'cart.*' {SHOP}", "cart.*")
             await servers.expect(2, f"restore objects b a {SHOP}", "restore keys")
@@ -84,7 +80,7 @@ async def keys_go_back_to_a_time_in_a_repository(path: Path) -> None:
         await servers.expect(2, restore, "--since")
         await servers.expect(0, f"{restore} --since {since}", "2 keys brought back")
         expected = {"edited": b"after the point", "purged": b"saved"}
-        assert await contents(bucket) == expected
+        assert await contents(js, "shop") == expected
 
 
 @slow
